@@ -111,7 +111,7 @@ class Steps:
 
         until("the figures", lambda: figures() == [6, 2, 1, 3, 1])
         # The old mechanism's 422 for the key that Hapax did not know yet must not have become its outcome.
-        self.assertRegex(self.import_history(), "imported 1; too old 0; already there 1")
+        self.assertRegex(self.import_history(), "imported 1; already there 1")
         self.enforce()
         self.shop.checks_keys = False
         self.assert_replayed_by_hapax(responses)

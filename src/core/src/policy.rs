@@ -7,6 +7,7 @@ mod table;
 mod weaker;
 
 pub use table::{DURATION_MAX_MS, Policies, PolicyError, RULES_MAX};
+pub use weaker::Weakening;
 
 use crate::tagged;
 use bincode::{Decode, Encode};

@@ -44,7 +44,7 @@ class Cluster:
 
     def set_policies(self, text: str) -> None:
         (self._directory / "policies.toml").write_text(text)
-        subprocess.run([self._program, "policy", "set", "policies.toml", "--replaces", "0", "--cluster", self.native],
+        subprocess.run([self._program, "policy", "set", "policies.toml", "--replaces", "0", "--weaken", "--cluster", self.native],
                        cwd=self._directory, check=True, stdout=subprocess.DEVNULL)
 
     def signal(self, number: int, which: signal.Signals) -> None:

@@ -51,7 +51,8 @@ impl TestCluster {
     /// # Errors
     /// When there is no directory or no block of ports to be had.
     pub fn prepare(program: impl AsRef<Path>, spec: Spec) -> Result<Self> {
-        let dir = TempDir::with_prefix_in("hapax-", spec.dir.clone().unwrap_or_else(files::temporary_on_disk));
+        let dir =
+            TempDir::with_prefix_in("hapax-", spec.dir.clone().unwrap_or_else(files::temporary_on_disk));
         let (dir, ports) = (dir.context("cannot make a directory for the nodes")?, Ports::take()?);
         let mut cluster = Self {
             program: program.as_ref().to_owned(),
@@ -116,7 +117,8 @@ impl TestCluster {
     }
 
     async fn init_within(&self, within: Duration) -> Result<()> {
-        let launched: Vec<_> = (0..self.len()).filter(|i| self.runs(*i)).map(|i| self.client_addr(i)).collect();
+        let launched: Vec<_> =
+            (0..self.len()).filter(|i| self.runs(*i)).map(|i| self.client_addr(i)).collect();
         let launched = launched.join(",");
         let within = format!("{}s", within.as_secs());
         let mut arguments = vec!["init", "--cluster", &launched, "--timeout", &within];
@@ -409,11 +411,11 @@ impl TestCluster {
             }
             match self.readiness(i).await {
                 Ok((200, _)) => Ok(Ok(())),
+                Ok((503, body)) if is_excused(&body) => Ok(Ok(())),
                 Ok((503, body)) if self.needs_init(&body) => {
                     let tried = Box::pin(self.init_within(INIT_TIMEOUT)).await;
                     Err(format!("{}; hapax init: {tried:?}", body.trim()))
                 }
-                Ok((503, body)) if is_excused(&body) => Ok(Ok(())),
                 Ok((status, body)) => Err(format!("{status}: {}", body.trim())),
                 Err(error) => Err(error.to_string()),
             }

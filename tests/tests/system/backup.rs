@@ -134,11 +134,14 @@ async fn a_damaged_or_mixed_backup_and_an_unfinished_restore_are_refused() -> Re
     hapax.fails(&restore, "is not empty").await?;
 
     // Restored on two nodes, it would be two clusters with one id.
-    new.launch(0)?;
-    new.ready(0).await?;
+    new.launch_all()?;
+    new.all_ready().await?;
+    new.kill(1)?;
+    fs::remove_dir_all(new.data_dir(1))?;
     hapax.succeeds(&["restore", &second, "--config", &text(&new.config_file(1))]).await?;
     new.launch(1)?;
-    ensure!(!new.stopped(1).await?.success() && new.log(1).contains("another restore"));
+    new.ready_but_for(1, Some("it has another cluster")).await?;
+    ensure!(new.readiness(1).await?.0 == 503, "the second restore serves");
     new.kill(0)?;
 
     // As a restore leaves it that is killed before its last step.

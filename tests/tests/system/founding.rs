@@ -204,7 +204,8 @@ async fn restored_on(nodes: &[usize], spec: Spec) -> Result<TestCluster> {
 async fn of_three_restores_the_oldest_goes_on_until_an_operator_keeps_another() -> Result<()> {
     let cluster = restored_on(&[1, 2, 0], Spec::nodes(1).joining(2)).await?;
     // Each begins to serve while it knows no other node.
-    let configs: Vec<String> = (0..3).map(|i| fs::read_to_string(cluster.config_file(i))).collect::<Result<_, _>>()?;
+    let configs: Vec<String> =
+        (0..3).map(|i| fs::read_to_string(cluster.config_file(i))).collect::<Result<_, _>>()?;
     for (i, config) in configs.iter().enumerate() {
         fs::write(cluster.config_file(i), config.replace("\njoin = ", "\n# join = "))?;
         cluster.launch(i)?;

@@ -58,7 +58,7 @@ async fn every_row_of_a_table_is_accounted_for_and_retries_find_it() -> Result<(
         import(&hapax, file.as_bytes(), format!("{CHARGES} {options}").trim(), status, expected).await
     };
     let counts = json!({
-        "rows": 9, "imported": 4, "in_doubt": 1, "spent": 2, "too_old": 1, "already_there": 0, "repeated": 1,
+        "rows": 9, "imported": 5, "in_doubt": 1, "spent": 3, "already_there": 0, "repeated": 1,
         "repeated_differs": 1, "skipped": 1, "bad": 1,
     });
     run("--dry-run", 1, counts.clone()).await?;
@@ -67,8 +67,7 @@ async fn every_row_of_a_table_is_accounted_for_and_retries_find_it() -> Result<(
     let summary = run(&format!("--skip-bad-rows --rejects {}", rejects.display()), 1, counts).await?;
     ensure!(summary["problems"][0]["line"] == 11 && summary["problems"][1]["line"] == 12, "{summary}");
     ensure!(std::fs::read_to_string(&rejects)? == format!("{header}{rejected}"));
-    run("--skip-bad-rows --remember 400d", 1, json!({"imported": 1, "already_there": 4, "too_old": 0}))
-        .await?;
+    run("--skip-bad-rows --remember 400d", 1, json!({"imported": 0, "already_there": 5})).await?;
     let other = format!("{header}m2;4;{now};declined;{{}};1\r\nm2;3;{now};paid;{{}};\"\"\"ok\"\"\"");
     import(&hapax, other.as_bytes(), CHARGES, 1, json!({"differs": 1, "imported": 1})).await?;
 
@@ -108,7 +107,7 @@ async fn fill(hapax: &Hapax) -> Result<()> {
         ("pay =1+1 --tenant b/c", "", "complete --outcome rejected --result - --omit-result"),
         ("pay erased", "", "complete,forget --reason asked"),
         ("pay marked", "", "renew --mark --checkpoint -"),
-        ("pay running", "", ""),
+        ("pay running", "--resumable", ""),
         ("sync a", "--revision 7", "complete --result -"),
         ("sync a", "--revision 8", "release"),
     ] {
@@ -121,7 +120,7 @@ async fn fill(hapax: &Hapax) -> Result<()> {
         }
     }
     let revisions = "{\"id\":\"b\",\"v\":3}\n{\"id\":\"b\",\"v\":9}\n{\"id\":\"b\",\"v\":4}\n";
-    let options = "--operation sync --key id --revision v --result v --replay-unchecked";
+    let options = "--operation sync --key id --revision v --state success --result v --replay-unchecked";
     import(hapax, revisions.as_bytes(), options, 0, json!({"rows": 3})).await.map(drop)
 }
 
@@ -134,7 +133,7 @@ async fn an_export_that_is_imported_elsewhere_is_exported_the_same() -> Result<(
     let file = from.succeeds(&["export"]).await?.text();
     let cut = file.trim_end().rsplit_once('\n').context("lines")?.0;
     import(&to, cut.as_bytes(), "", 1, json!({"imported": 0, "bad": 1})).await?;
-    import(&to, file.as_bytes(), "", 0, json!({"imported": 6, "in_doubt": 1, "spent": 1})).await?;
+    import(&to, file.as_bytes(), "--skip-old", 0, json!({"imported": 6, "in_doubt": 1, "spent": 1})).await?;
     let (before, after) = (export(&from, "").await?, export(&to, "").await?);
     ensure!(before == after, "{before:#?}\n{after:#?}");
     // Only the running claim is not as its row says.
@@ -187,7 +186,8 @@ async fn without_a_majority_nothing_counts_as_imported_or_exported() -> Result<(
     let (hapax, rejects) = (cluster.command(), cluster.path("rejects.csv"));
     cluster.kill(1).and(cluster.kill(2))?;
     let file: String = ["id\n".to_owned()].into_iter().chain((0..200).map(|id| format!("{id}\n"))).collect();
-    let options = format!("--operation pay --key id --timeout 1500ms --rejects {}", rejects.display());
+    let options =
+        format!("--operation pay --key id --state success --timeout 1500ms --rejects {}", rejects.display());
     let summary = import(&hapax, file.as_bytes(), &options, 1, json!({"rows": 200, "imported": 0})).await?;
     ensure!(summary["not_sent"] != 0 && std::fs::read_to_string(&rejects)? == file, "{summary}");
     let ran = hapax.run(&words("export --timeout 1500ms")).await?;
@@ -212,7 +212,7 @@ async fn of_the_rows_of_a_key_the_safest_is_kept_in_any_order() -> Result<()> {
         (&[("paid", 1, old), ("declined", 1, now)], "replayed"),
         (&[("declined", 1, now), ("pending", 1, now)], "in_doubt"),
         (&[("pending", 1, now), ("declined", 1, now)], "in_doubt"),
-        (&[("paid", 1, old)], "granted"),
+        (&[("paid", 1, old)], "spent"),
     ];
     let mut file = "merchant,id,created,status,body,response\n".to_owned();
     for (id, (rows, _)) in keys.iter().enumerate() {
@@ -221,16 +221,11 @@ async fn of_the_rows_of_a_key_the_safest_is_kept_in_any_order() -> Result<()> {
         );
     }
 
-    let counts = json!({"imported": 8, "repeated_differs": 7, "too_old": 1, "differs": 0});
+    let counts = json!({"imported": 9, "repeated_differs": 7, "differs": 0});
     import(&hapax, file.as_bytes(), &format!("{CHARGES} --dry-run"), 1, counts.clone()).await?;
     import(&hapax, file.as_bytes(), CHARGES, 1, counts).await?;
     let again = hapax.run_with(file.as_bytes(), &words(&format!("import - {CHARGES}"))).await?;
-    let last = again.stderr.lines().last().unwrap_or_default();
     ensure!(again.text().contains("imported 0;"), "{again:?}");
-    ensure!(
-        last.starts_with("warning:") && last.contains("will run again") && last.contains("--remember"),
-        "{last}"
-    );
 
     for (id, (_, reply)) in keys.iter().enumerate() {
         let claim = format!(r#"{{"tenant":"acme/m","operation":"pay","key":"order-{id}","request":1}}"#);
@@ -291,7 +286,7 @@ async fn the_wrappers_of_dynamodb_and_mongodb_are_decoded_or_stop_the_import() -
             json!([]),
         ),
     ] {
-        let options = format!("--operation pay {options}");
+        let options = format!("--operation pay --state success {options}");
         let ran = hapax.run_with(file.as_bytes(), &words(&format!("import - {options}"))).await?;
         ensure!(ran.status == 1 && ran.stderr.contains(remedy), "{file}: {ran:?}");
 
@@ -302,8 +297,14 @@ async fn the_wrappers_of_dynamodb_and_mongodb_are_decoded_or_stop_the_import() -
     }
 
     let hashed = item(&format!("shop.app.charge#{}", "5d".repeat(16)), "{}");
-    let summary =
-        import(&hapax, hashed.as_bytes(), &format!("--operation pay {powertools}"), 0, json!({})).await?;
+    let summary = import(
+        &hapax,
+        hashed.as_bytes(),
+        &format!("--operation pay --state success {powertools}"),
+        0,
+        json!({}),
+    )
+    .await?;
     ensure!(summary["notes"].to_string().contains("Powertools"), "{summary}");
     cluster.finish()
 }
@@ -315,7 +316,8 @@ async fn a_spreadsheet_gets_keys_as_text() -> Result<()> {
     let keys =
         ["12E5", "1.10", "3-4", "1/2", "12:30", "5%", "(5)", "1,000", "MAR1", "2-Sept", "TRUE", "'a", "$5"];
     let file = keys.map(|key| format!("{}\n", json!({"k": key}))).concat();
-    import(&hapax, file.as_bytes(), "--operation pay --key k --as-written k", 0, json!({})).await?;
+    import(&hapax, file.as_bytes(), "--operation pay --key k --as-written k --state success", 0, json!({}))
+        .await?;
     let sheet = export(&hapax, "--csv").await?.concat();
     for key in keys {
         ensure!(sheet.contains(&format!("\"pay\",\"'{key}\"")), "{key}: {sheet}");

@@ -231,7 +231,7 @@ async fn a_failure_is_repeated_with_a_word_and_run_again_on_request() -> Result<
     let line = format!("echo ran >> {0}; [ $(wc -l < {0}) -ge 3 ] || exit 7", effects.display());
     let ran = || fs::read_to_string(&effects).map(|text| text.lines().count());
 
-    let final_one = ["run", "jobs.final", "Müller's", "--", "sh", "-c", &line];
+    let final_one = ["run", "jobs.final", "Müller's", "--rejected", "2,7", "--", "sh", "-c", &line];
     for _ in 0..2 {
         ensure!(hapax.run(&final_one).await?.status == 7 && ran()? == 1);
     }

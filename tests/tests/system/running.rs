@@ -14,7 +14,7 @@ async fn twenty_runs_at_once_run_the_command_once() -> Result<()> {
     let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
     let effects = cluster.path("effects");
     let line = format!("echo ran >> {}; echo to stdout; echo to stderr >&2; exit 3", effects.display());
-    let arguments = ["run", "jobs.nightly", "2026-11-24", "--", "sh", "-c", &line];
+    let arguments = ["run", "jobs.nightly", "2026-11-24", "--rejected", "3", "--", "sh", "-c", &line];
     let started: Vec<_> =
         (0..RUNS).map(|_| cluster.command().command(&arguments).spawn()).collect::<Result<_, _>>()?;
     let ended = tokio::task::spawn_blocking(move || {
@@ -34,7 +34,7 @@ async fn twenty_runs_at_once_run_the_command_once() -> Result<()> {
     cluster.finish()
 }
 
-/// Ends the command that a killed run has left behind.
+/// Ends a command that a test has started.
 struct LeftBehind<'a>(&'a Path);
 
 impl LeftBehind<'_> {
@@ -70,7 +70,6 @@ async fn a_run_that_was_killed_is_in_doubt_until_somebody_decides() -> Result<()
     .await?;
     run.kill()?;
     run.wait()?;
-    left_behind.end()?;
     let claim = hapax.run(&["claim", "jobs.pay", "run-1", "--body", "/dev/null"]).await?;
     ensure!(claim.status == 13, "another request under the same key: {claim:?}");
     // The mark was set before the command started: nobody takes over when the lease lapses.

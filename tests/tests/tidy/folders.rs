@@ -90,7 +90,10 @@ const ORDERS: [(&str, &[&str]); 16] = [
     ("src/raft/src/cluster", &["plan", "founding", "formation", "splits"]),
     (
         "src/cli/src",
-        &["exit", "args", "render", "pki", "probe", "init", "session", "survey", "import", "dev", "commands"],
+        &[
+            "exit", "args", "render", "pki", "probe", "watcher", "init", "session", "survey", "import",
+            "dev", "commands",
+        ],
     ),
     ("src/cli/src/import", &["fault", "read", "exported", "map", "load"]),
 ];

@@ -81,6 +81,7 @@ const EFFECTS: [Effect; 6] = [
             ("src/cli/src/dev/", "lays out directories for real processes"),
             ("src/cli/src/args/", "reads what the command line names"),
             ("src/cli/src/commands/", "the same"),
+            ("src/cli/src/watcher.rs", "finds the processes of a command"),
             ("src/cli/src/import/read/source.rs", "the file of an import"),
             ("src/cli/src/import/load/", "its rejects, and its temporary files"),
             ("src/server/src/backup/", "writes and reads backups for the command line"),
@@ -107,6 +108,7 @@ const EFFECTS: [Effect; 6] = [
             ("src/store/src/records/engine/windows/rewriter.rs", "the same"),
             ("src/cli/src/dev/", "runs real processes"),
             ("src/cli/src/commands/run/", "runs the command of `hapax run`"),
+            ("src/cli/src/watcher.rs", "kills that command"),
         ],
     },
 ];

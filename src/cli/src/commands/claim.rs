@@ -46,6 +46,9 @@ pub(super) struct ClaimArgs {
     /// State the value at stake, such as 12.34EUR, for the estimate of prevented losses
     #[arg(long, value_name = "AMOUNT", value_parser = values::money)]
     value: Option<Money>,
+    /// Let the next caller take over if the lease lapses before `hapax renew --mark`; by default the key is then in doubt
+    #[arg(long)]
+    resumable: bool,
     /// Store this text for operators with the claim: at most 256 bytes
     #[arg(long, value_name = "TEXT", value_parser = label)]
     label: Option<Label>,
@@ -76,7 +79,7 @@ impl ClaimArgs {
             value: self.value,
             revision: self.revision.checked()?,
             mark: false,
-            resumable: false,
+            resumable: self.resumable,
             dated: None,
             is_lasting: false,
         }))

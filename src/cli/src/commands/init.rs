@@ -48,7 +48,12 @@ impl InitArgs {
             }
         };
         let client = Client::connect_later(client_config(globals))?;
-        let init = Init { client: &client, within: globals.timeout, keep: self.keep, decided_ms: self.within_a_day_of };
+        let init = Init {
+            client: &client,
+            within: globals.timeout,
+            keep: self.keep,
+            decided_ms: self.within_a_day_of,
+        };
         let mut outcome = init.run(&waits).await?;
         if outcome.has_founded && self.keep.is_none() {
             outcome.warnings.extend(init.unready(began + globals.timeout).await);
@@ -73,5 +78,6 @@ impl InitArgs {
 
 fn time(text: &str) -> Result<u64, &'static str> {
     let time = chrono::DateTime::parse_from_rfc3339(text).ok();
-    time.and_then(|it| u64::try_from(it.timestamp_millis()).ok()).ok_or("not a time such as 2026-01-31T09:30:00Z")
+    time.and_then(|it| u64::try_from(it.timestamp_millis()).ok())
+        .ok_or("not a time such as 2026-01-31T09:30:00Z")
 }

@@ -5,12 +5,13 @@ use crate::args::Globals;
 use crate::exit::Exit;
 use crate::render::Screen;
 use crate::session::Session;
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
 use hapax_client::map::{Change, PackedPolicies};
 use hapax_core::PolicyTable;
 use hapax_core::regions::orders::RouteStatus;
 use hapax_server::config::{self, policies};
+use hapax_server::telemetry::report::Question;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 
@@ -50,6 +51,9 @@ enum PolicyCommand {
         /// Fail unless the policies still have this version; 0 is required the first time
         #[arg(long, value_name = "VERSION")]
         replaces: Option<u64>,
+        /// Set them although they protect less than the present ones, as with a shorter memory or the mode observe
+        #[arg(long)]
+        weaken: bool,
     },
 }
 
@@ -78,10 +82,13 @@ impl PolicyArgs {
                     &format!("differences from version {version}: {}", lines.len()),
                 )
             }
-            PolicyCommand::Set { file, replaces } => {
+            PolicyCommand::Set { file, replaces, weaken } => {
                 let (new, table) = read(file, screen)?;
                 if current.is_none() && replaces.is_none() {
                     bail!("{NEVER_SET}; add --replaces 0 to replace all of them with this file");
+                }
+                if !weaken {
+                    refuse_weaker(&session, current.as_ref(), &new).await?;
                 }
                 let change = Change::Policies { replaces: replaces.unwrap_or(version), table };
                 let version = session.client().map(vec![change]).await?.policies_version();
@@ -91,6 +98,33 @@ impl PolicyArgs {
             }
         }
     }
+}
+
+/// Fails if the new policies protect less than those that were set or, before that, configured.
+async fn refuse_weaker(
+    session: &Session,
+    set: Option<&PolicyTable>,
+    new: &PolicyTable,
+) -> anyhow::Result<()> {
+    const LINES_MAX: usize = 20;
+    let old = match set {
+        Some(set) => set.clone(),
+        None => session.report(&Question::ConfiguredPolicies).await.context(
+            "cannot compare with the configured policies: upgrade the nodes, or compare them yourself and add --weaken",
+        )?,
+    };
+    let mut lines = policies::weakenings(&old, new)?;
+    if lines.len() > LINES_MAX {
+        let more = lines.split_off(LINES_MAX).len();
+        lines.push(format!("and {more} more"));
+    }
+    ensure!(
+        lines.is_empty(),
+        "nothing was changed, since these policies protect less than the present ones:\n  {}\n\
+         The file replaces all rules: add those that it lacks. If less protection is intended, add --weaken",
+        lines.join("\n  ")
+    );
+    Ok(())
 }
 
 /// A warning for each route whose other data region has other policies.

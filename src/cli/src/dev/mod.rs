@@ -98,7 +98,8 @@ pub(crate) async fn change(plan: &Plan, ask_within: Duration, say: &dyn Fn(&str)
 async fn found(plan: &Plan, numbers: &[u16]) -> anyhow::Result<()> {
     let addrs: Vec<String> = numbers.iter().map(|number| plan.ports(*number).client.to_string()).collect();
     let config = ClientConfig { security: plan.secure.then(|| plan.user()), ..ClientConfig::new(addrs) };
-    let init = Init { client: &Client::connect_later(config)?, within: READY_TIMEOUT, keep: None, decided_ms: None };
+    let init =
+        Init { client: &Client::connect_later(config)?, within: READY_TIMEOUT, keep: None, decided_ms: None };
     let failed =
         || format!("the cluster was not founded; the logs of its nodes are in {}", plan.dir.display());
     init.run(&|_| ()).await.map(drop).with_context(failed)

@@ -3,9 +3,9 @@
 use anyhow::bail;
 use hapax_core::PolicyTable;
 use hapax_server::config::{
-    AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, ExplainSection,
-    HttpSection, LimitsSection, LogSection, MetricsSection, NodeSection, PeerSection, SecuritySection,
-    StorageSection, TimingSection, TracingSection,
+    AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, ExplainSection, HttpSection,
+    LimitsSection, LogSection, MetricsSection, NodeSection, PeerSection, SecuritySection, StorageSection,
+    TimingSection, TracingSection,
 };
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};

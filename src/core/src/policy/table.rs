@@ -165,6 +165,12 @@ impl Policies {
             .map(String::as_str)
     }
 
+    /// The rule for exactly this tenant and operation.
+    pub(super) fn rule(&self, tenant: &str, operation: Option<&str>) -> Option<&Policy> {
+        let rules = self.tenants.get(tenant)?;
+        operation.map_or(rules.any_operation.as_ref(), |operation| rules.operations.get(operation))
+    }
+
     fn add(&mut self, i: usize, rule: &PolicyRule) -> Result<(), Invalid> {
         if i >= RULES_MAX {
             return Err(Invalid::new("tenant", "more than 100000 rules"));

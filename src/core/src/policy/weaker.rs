@@ -1,8 +1,11 @@
-//! Compares how well the policies of two regions protect against a second run.
+//! Compares how well policies protect: those of two regions, of two versions, or a rule and what it overrides.
 
-use super::{FirstSentRule, Mode, OnGap, OnLapse, Policies, Policy};
+use super::{FingerprintRule, FirstSentRule, Mode, OnGap, OnLapse, Policies, Policy, PolicyRule};
 use crate::route::Prefix;
 use std::collections::BTreeSet;
+
+/// The name of the setting that says for how long a success is remembered.
+const REMEMBERED: &str = "retention_success_ms + memory_ms";
 
 impl Policy {
     /// What a claim gets that may have run in a gap.
@@ -31,12 +34,91 @@ impl Policy {
             ("on_lapse", on_lapse),
             ("on_gap", u64::from(self.gap_rule() != OnGap::Grant)),
             ("first_sent", u64::from(self.first_sent == FirstSentRule::Required)),
-            ("retention_success_ms + memory_ms", self.retention_success_ms + self.memory_ms),
+            (REMEMBERED, self.retention_success_ms + self.memory_ms),
         ]
+    }
+
+    /// The fields in which it protects less than `other`: against a second run, a wrong result or a leak.
+    fn weaker_fields(&self, other: &Self) -> Vec<&'static str> {
+        let mut fields = Vec::new();
+        for ((setting, ours), (_, theirs)) in self.protection().into_iter().zip(other.protection()) {
+            match setting {
+                _ if ours >= theirs => {}
+                REMEMBERED => {
+                    let is_shorter = self.retention_success_ms < other.retention_success_ms;
+                    fields.extend(is_shorter.then_some("retention_success_ms"));
+                    fields.extend((self.memory_ms < other.memory_ms).then_some("memory_ms"));
+                }
+                // Unless one of them sets it, it only follows `on_lapse`.
+                "on_gap" if self.on_gap.or(other.on_gap).is_none() => {}
+                field => fields.push(field),
+            }
+        }
+
+        let is_optional = |policy: &Self| policy.fingerprint == FingerprintRule::Optional;
+        fields.extend((is_optional(self) && !is_optional(other)).then_some("fingerprint"));
+        fields.extend((self.name_fields && !other.name_fields).then_some("name_fields"));
+        fields
     }
 }
 
+/// A field in which one policy protects less than another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Weakening<'a> {
+    /// The tenant that it concerns; empty for those without a rule.
+    pub tenant: &'a str,
+    /// The operation; empty for those that no rule names.
+    pub operation: &'a str,
+    /// The field's name.
+    pub field: &'static str,
+    /// The policy that protects more.
+    pub stronger: &'a Policy,
+    /// The policy that protects less.
+    pub weaker: &'a Policy,
+}
+
+fn weakenings<'a>(
+    (tenant, operation): (&'a str, &'a str),
+    stronger: &'a Policy,
+    weaker: &'a Policy,
+) -> impl Iterator<Item = Weakening<'a>> {
+    let fields = weaker.weaker_fields(stronger).into_iter();
+    fields.map(move |field| Weakening { tenant, operation, field, stronger, weaker })
+}
+
 impl Policies {
+    /// Where these policies protect less than those `before` them.
+    #[must_use]
+    pub fn weakened_since<'a>(&'a self, before: &'a Self) -> Vec<Weakening<'a>> {
+        let mut found = Vec::new();
+        for tenant in BTreeSet::from_iter(self.tenants().chain(before.tenants()).chain([""])) {
+            let named = self.operations_of(tenant).chain(before.operations_of(tenant));
+            for operation in BTreeSet::from_iter(named.chain([""])) {
+                let scope = (tenant, operation);
+                found.extend(weakenings(scope, before.find(tenant, operation), self.find(tenant, operation)));
+            }
+        }
+        found
+    }
+
+    /// Where one of these rules protects less than what would apply without it.
+    #[must_use]
+    pub fn weakened_by<'a>(&'a self, rule: &'a PolicyRule) -> Vec<Weakening<'a>> {
+        let tenant = rule.tenant.as_str();
+        let parent = tenant.rsplit_once('/').map_or("", |(parent, _)| parent);
+        if let Some(operation) = &rule.operation {
+            let overridden = self.rule(tenant, None).unwrap_or_else(|| self.find(parent, operation));
+            return weakenings((tenant, operation), overridden, &rule.policy).collect();
+        }
+
+        // A rule for all operations also overrides the rules above it that name one.
+        let operations = BTreeSet::from_iter(self.operations_of(parent).chain([""])).into_iter();
+        operations
+            .filter(|operation| self.rule(tenant, Some(operation)).is_none())
+            .flat_map(|operation| weakenings((tenant, operation), self.find(parent, operation), &rule.policy))
+            .collect()
+    }
+
     /// The settings in which these policies protect less than the `other` ones, for any operation under a prefix.
     #[must_use]
     pub fn weaker_than(&self, other: &Self, prefix: &Prefix) -> BTreeSet<&'static str> {
@@ -57,7 +139,7 @@ impl Policies {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::policy::{PolicyRule, PolicyTable};
+    use crate::policy::PolicyTable;
 
     fn with(tenant: &str, operation: Option<&str>, policy: Policy) -> Policies {
         let rule = PolicyRule { tenant: tenant.to_owned(), operation: operation.map(str::to_owned), policy };

@@ -11,7 +11,6 @@ use std::collections::HashSet;
 use std::fmt::Display;
 use std::net::SocketAddr;
 
-
 /// How to get certificates for a node.
 const ADVICE: &str = "Create certificates for all nodes, once:
     hapax cert init --config FILE --out pki

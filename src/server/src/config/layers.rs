@@ -126,11 +126,14 @@ fn load_table(mut table: Table, layers: &Layers) -> Result<(Config, Vec<String>)
         apply(kind, &flag.value, &flag.name, &flag.path)?;
     }
     if leaf(&table, "timing.founding_ms").is_some() {
-        return Err(ConfigError::field("timing.founding_ms", "remove it: only `hapax init` founds a cluster"));
+        return Err(ConfigError::field(
+            "timing.founding_ms",
+            "remove it: only `hapax init` founds a cluster",
+        ));
     }
     fill_shards(&mut table);
     fill_log_bytes(&mut table);
-    warnings.extend(super::inherit::fill_rules(&mut table));
+    warnings.extend(super::inherit::fill_rules(&mut table)?);
     let mut config: Config = table.try_into().map_err(|error: toml::de::Error| field_error(&error))?;
     config.fill();
     let errors = config.check();
@@ -312,7 +315,7 @@ impl Config {
     /// Variables with this product's prefix that set nothing: a spelling mistake, or another program's.
     #[must_use]
     pub fn unknown_variables() -> Vec<String> {
-        const OF_COMMANDS: [&str; 2] = ["HAPAX_CLUSTER", "HAPAX_TENANT"];
+        const OF_COMMANDS: [&str; 3] = ["HAPAX_CLUSTER", "HAPAX_TENANT", "HAPAX_RUN_WATCHER"];
         let known = Self::variables();
         let mut unknown: Vec<String> = std::env::vars_os()
             .filter_map(|(name, _)| name.into_string().ok())

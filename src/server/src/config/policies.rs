@@ -2,6 +2,7 @@
 
 use super::layers::{field_error, template};
 use anyhow::{Context as _, bail};
+use hapax_core::policy::Weakening;
 use hapax_core::{Policies, Policy, PolicyTable};
 use std::collections::BTreeSet;
 use toml::{Table, Value};
@@ -13,14 +14,15 @@ pub fn from_toml(mut file: Table) -> anyhow::Result<(PolicyTable, Vec<String>)> 
     if let Some(section) = file.keys().find(|section| !known.contains_key(*section)) {
         bail!("unknown section `{section}`: policies go under [policies.default] and [[policies.rules]]");
     }
-    let warnings = super::inherit::fill_rules(&mut file);
+    let warnings = super::inherit::fill_rules(&mut file)?;
     let policies = file.remove("policies").context("there is no [policies.default] or [[policies.rules]]")?;
     Ok((policies.try_into().map_err(|error| field_error(&error))?, warnings))
 }
 
-/// A file with these policies: the default in full, and of each rule what it does not inherit.
+/// A file with these policies: the default in full, and of each rule what it does not inherit or must state.
 pub fn to_toml(table: &PolicyTable) -> String {
     let default = fields(&table.default);
+    let index = Policies::new(table).unwrap_or_default();
     let mut text = format!("[policies.default]\n{default}");
     for rule in &table.rules {
         text += &format!("\n[[policies.rules]]\ntenant = {}\n", Value::from(rule.tenant.as_str()));
@@ -28,7 +30,12 @@ pub fn to_toml(table: &PolicyTable) -> String {
             text += &format!("operation = {}\n", Value::from(operation.as_str()));
         }
         let mut own = fields(&rule.policy);
-        own.retain(|field, value| default.get(field) != Some(value));
+        let stated = super::inherit::fields_to_state(&index, rule);
+        own.retain(|field, value| default.get(field) != Some(value) || stated.contains_key(field));
+        if stated.contains_key("on_gap") {
+            // Unset, it protects less only where it means this.
+            own.entry("on_gap").or_insert("grant".into());
+        }
         text += &own.to_string();
     }
     text
@@ -55,6 +62,25 @@ pub fn differences(old: &PolicyTable, new: &PolicyTable) -> Vec<String> {
     lines
 }
 
+/// One line for each value with which the new policies protect less.
+pub fn weakenings(old: &PolicyTable, new: &PolicyTable) -> anyhow::Result<Vec<String>> {
+    let (before, after) = (Policies::new(old)?, Policies::new(new)?);
+    let line = |it: Weakening<'_>| {
+        let scope = match (it.tenant, it.operation) {
+            ("", _) => "default".to_owned(),
+            (tenant, "") => format!("{tenant}:*"),
+            (tenant, operation) => format!("{tenant}:{operation}"),
+        };
+        let value = |policy| shown(&serde_json::json!(policy)[it.field]);
+        format!("{scope}: {} {} -> {}", it.field, value(it.stronger), value(it.weaker))
+    };
+    Ok(after.weakened_since(&before).into_iter().map(line).collect())
+}
+
+fn shown(value: &serde_json::Value) -> String {
+    if value.is_null() { "none".to_owned() } else { value.to_string() }
+}
+
 fn scopes(table: &PolicyTable) -> BTreeSet<(&str, Option<&str>)> {
     table.rules.iter().map(|rule| (rule.tenant.as_str(), rule.operation.as_deref())).collect()
 }
@@ -62,8 +88,6 @@ fn scopes(table: &PolicyTable) -> BTreeSet<(&str, Option<&str>)> {
 /// Compares them as JSON, which unlike TOML has every number and the quotas that are not set.
 fn changed_fields(scope: &str, old: &Policy, new: &Policy) -> Vec<String> {
     let (old, new) = (serde_json::json!(old), serde_json::json!(new));
-    let shown =
-        |value: &serde_json::Value| if value.is_null() { "none".to_owned() } else { value.to_string() };
     let changed = old.as_object().into_iter().flatten().filter(|(field, value)| new[field] != **value);
     changed
         .map(|(field, value)| format!("{scope}: {field} {} -> {}", shown(value), shown(&new[field])))
@@ -107,6 +131,14 @@ mod tests {
         assert_eq!(table.rules[1].policy.memory_ms, 5);
         assert_eq!(parse(&to_toml(&table)).unwrap(), table);
         assert_eq!(to_toml(&table).matches("memory_ms").count(), 1, "rules go on inheriting");
+    }
+
+    #[test]
+    fn stored_rules_are_shown_with_the_fields_that_they_must_state() {
+        let mut table = parse(FILE).unwrap();
+        table.rules[0].policy.memory_ms = 1 << 35;
+        table.default.mode = table.rules[0].policy.mode;
+        assert_eq!(parse(&to_toml(&table)).unwrap(), table);
     }
 
     #[test]

@@ -216,12 +216,7 @@ pub struct TimingSection {
 
 impl Default for TimingSection {
     fn default() -> Self {
-        Self {
-            heartbeat_ms: 100,
-            election_min_ms: 500,
-            election_max_ms: 1000,
-            shutdown_ms: 10_000,
-        }
+        Self { heartbeat_ms: 100, election_min_ms: 500, election_max_ms: 1000, shutdown_ms: 10_000 }
     }
 }
 

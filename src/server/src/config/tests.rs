@@ -293,7 +293,9 @@ fn with_warnings(text: &str, environment: &[(&str, &str)]) -> (Config, Vec<Strin
 
 #[test]
 fn an_empty_override_removes_nothing() {
-    let text = FILE.replace("[cluster]", "[cluster]\njoin = ['10.0.0.9:7411']").replace("open = true", "dir = '/pki'")
+    let text = FILE
+        .replace("[cluster]", "[cluster]\njoin = ['10.0.0.9:7411']")
+        .replace("open = true", "dir = '/pki'")
         + "[audit]\ndir = '/audit'\n[log]\nlevel = 'debug'\n";
     let (of_file, warnings) = with_warnings(&text, &[]);
     assert_eq!(warnings, [""; 0]);

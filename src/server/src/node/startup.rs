@@ -134,7 +134,8 @@ impl Running {
         let service = Arc::new(Front::new(own.clone(), Arc::clone(&health)));
         let settings = settings(&config, &world, storage.node(), &security);
         let port = Port::start(ports.client, settings, Arc::clone(&service), Arc::clone(&metrics));
-        let joined = join((&config, &own, init), &world, ports.peer, &storage, &metrics, &health, &stop).await;
+        let joined =
+            join((&config, &own, init), &world, ports.peer, &storage, &metrics, &health, &stop).await;
         let Ok(Some((node, hub))) = joined else {
             http.abort();
             storage.close().await?;

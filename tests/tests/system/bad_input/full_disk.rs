@@ -63,8 +63,9 @@ impl Small {
         let image = at.with_extension("img");
         fs::File::create(&image)?.set_len(u64::from(mib) << 20)?;
         let succeeds = |command: &mut Command| command.output().is_ok_and(|output| output.status.success());
-        let is_mounted = succeeds(Command::new("mkfs.ext4").args(["-q", "-m", "0", "-N", "4096"]).arg(&image))
-            && succeeds(Command::new("mount").args(["-o", "loop"]).arg(&image).arg(at));
+        let is_mounted =
+            succeeds(Command::new("mkfs.ext4").args(["-q", "-m", "0", "-N", "4096"]).arg(&image))
+                && succeeds(Command::new("mount").args(["-o", "loop"]).arg(&image).arg(at));
         Ok(is_mounted.then(|| Self(at.to_owned())))
     }
 }

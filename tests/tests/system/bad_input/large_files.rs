@@ -21,7 +21,10 @@ async fn every_command_names_the_limit_of_its_file() -> Result<()> {
         ("policy set FILE", "limit of 64 MiB"),
         ("policy diff FILE", "limit of 64 MiB"),
         ("cert trust us --authority FILE OUT", "limit of 64 MiB"),
-        ("import FILE --operation pay --key key", "line 3: the line is longer than 2 MiB; --skip-bad-rows"),
+        (
+            "import FILE --operation pay --key key --state success",
+            "line 3: the line is longer than 2 MiB; --skip-bad-rows",
+        ),
     ] {
         let line = line.replace("FILE", &path.to_string_lossy()).replace("OUT", &out.to_string_lossy());
         let ran = cluster.command().run(&line.split(' ').collect::<Vec<_>>()).await?;

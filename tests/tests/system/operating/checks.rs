@@ -48,12 +48,13 @@ async fn what_a_start_would_refuse_is_named() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lax_rule_an_empty_override_and_a_misspelled_level_are_warned_about() -> Result<()> {
-    let policies = "[policies.default]\nmode = 'observe'\nlease_ms = '45s'\n\
+    let policies = "[policies.default]\nfingerprint = 'optional'\nlease_ms = '45s'\n\
                     [[policies.rules]]\ntenant = 'acme'\noperation = 'pay'\n[log]\nlevel = 'inof'\n";
     let spec = Spec::nodes(1).shards(1).extra(policies).environment("HAPAX_CLUSTER_JOIN", "");
     let cluster = TestCluster::start(program!(), spec).await?;
     let (file, hapax) = (cluster.config_file(0), cluster.command());
-    let warnings = ["(acme:pay) inherits mode = \"observe\"", "is empty, and counts as unset", "inof"];
+    let warnings =
+        ["(acme:pay) inherits fingerprint = \"optional\"", "is empty, and counts as unset", "inof"];
     let checked =
         hapax.succeeds(&["server", "--config", text(&file)?, "--join", "", "--check-config"]).await?;
     for warning in warnings {

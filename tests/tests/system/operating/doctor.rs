@@ -21,9 +21,7 @@ fn has(checks: &[Value], name: &str, grade: &str, found: &str) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_silent_node_a_shared_zone_and_an_old_backup_are_named() -> Result<()> {
-    let cluster =
-        TestCluster::start(program!(), Spec::nodes(3).zones(&["a", "a", "b"]).secure())
-            .await?;
+    let cluster = TestCluster::start(program!(), Spec::nodes(3).zones(&["a", "a", "b"]).secure()).await?;
     let (hapax, backups, config) = (cluster.command(), cluster.path("backups"), cluster.config_file(0));
     let all = ["--backups", text(&backups)?, "--config", text(&config)?];
     has(&doctor(&cluster, &all[..2]).await?.0, "backup", "failed", "cannot read")?;

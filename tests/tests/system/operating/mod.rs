@@ -3,9 +3,10 @@
 mod certificates;
 mod checks;
 mod doctor;
-mod numbered_nodes;
 mod machine;
+mod numbered_nodes;
 mod open_files;
+mod paying_once;
 mod runs;
 mod units;
 

@@ -148,8 +148,10 @@ fn the_page_has_every_key_with_its_real_default() {
     let schema = Schema { source, variables: Vec::new() };
 
     // A node needs this or a security directory; neither is its default.
-    let open = Layers { environment: vec![("HAPAX_SECURITY_OPEN".into(), "true".into())], ..Layers::default() };
-    let node = value(&load_text(SHORTEST_NODE, &open).unwrap().to_toml().replace("open = true", "open = false"));
+    let open =
+        Layers { environment: vec![("HAPAX_SECURITY_OPEN".into(), "true".into())], ..Layers::default() };
+    let node =
+        value(&load_text(SHORTEST_NODE, &open).unwrap().to_toml().replace("open = true", "open = false"));
     let given = value(SHORTEST_NODE);
     let node = Values { given: Some(&given), effective: Some(&node) };
 

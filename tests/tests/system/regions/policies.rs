@@ -15,7 +15,7 @@ async fn set(world: &World, region: usize, policy: &str) -> Result<String> {
     std::fs::write(&file, format!("[policies.default]\n{policy}\n"))?;
     Ok(cluster
         .command()
-        .succeeds(&["policy", "set", &file.display().to_string(), "--replaces", "0"])
+        .succeeds(&["policy", "set", &file.display().to_string(), "--replaces", "0", "--weaken"])
         .await?
         .stderr)
 }

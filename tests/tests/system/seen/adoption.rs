@@ -59,8 +59,7 @@ async fn revisions_and_imports_are_counted_and_explained_but_protect_nothing() -
         let arguments: Vec<&str> = arguments.split(' ').collect();
         cluster.command().run_with(input.as_bytes(), &arguments).await
     };
-    let import =
-        "import - --tenant acme --operation sync --key id --revision n --request body --result answer";
+    let import = "import - --tenant acme --operation sync --key id --revision n --request body --result answer --state success";
     let rows = "id,n,body,answer\nk,5,1,done\nother,1,1,done\n";
     for (rows, more, status) in
         [(rows, " --dry-run", 0), (rows, "", 0), (&rows.replace("other,1,1", "other,1,2"), "", 1)]

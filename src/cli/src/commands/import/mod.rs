@@ -61,9 +61,13 @@ pub(super) struct ImportArgs {
     /// Write the rows that fail or differ to this file, to be fixed and imported again, and the reasons to FILE.log
     #[arg(long, value_name = "FILE")]
     rejects: Option<PathBuf>,
-    /// Remember each key for this long after its retention, such as 400d, if the policy's memory is shorter
+    /// Remember each key for at least this long, such as 400d, if the policy's memory is shorter
     #[arg(long, value_name = "SPAN", value_parser = remember)]
     remember: Option<Duration>,
+    /// Count the memory from each row's own time, and not from the import; a row that is past it is left out, and its
+    /// retry runs again
+    #[arg(long)]
+    skip_old: bool,
     /// Send this many rows a second; by default the import slows down when the cluster's answers do
     #[arg(long, value_name = "ROWS", value_parser = clap::value_parser!(u32).range(1..))]
     rate: Option<u32>,
@@ -126,6 +130,7 @@ impl ImportArgs {
             Some(session) => {
                 let sending = Sending {
                     remember_ms: self.remember.map(ms),
+                    skip_old: self.skip_old,
                     dry_run: self.dry_run,
                     rows_per_second: self.rate,
                 };
@@ -160,7 +165,13 @@ impl ImportArgs {
             ensure!(*tenant == self.tenant.text, "--tenant differs from the gateway's tenant, {tenant}");
         }
         let now = LogTime(hapax_client::env::Env::real().wall_ms());
-        Mapping::new(&self.meaning, &self.tenant.text, config.as_ref(), now).map(Some)
+        let mapping = Mapping::new(&self.meaning, &self.tenant.text, config.as_ref(), now)?;
+        ensure!(
+            self.meaning.decides_states(),
+            "--state is missing: say how each row ended, such as --state 'status:paid=success,failed=skip,pending=in_doubt', \
+             or --state success if all succeeded. Only with --http does --status decide instead"
+        );
+        Ok(Some(mapping))
     }
 
     fn open(&self, mapping: Option<Mapping>) -> anyhow::Result<Import> {

@@ -34,7 +34,6 @@ impl Report<'_> {
                 ("read_as", json!(self.read_as)),
                 ("dry_run", json!(self.args.dry_run)),
                 ("notes", json!(self.notes)),
-                ("warnings", json!(self.too_old().as_slice())),
             ] {
                 object[name] = value;
             }
@@ -77,12 +76,8 @@ impl Report<'_> {
         let among: Vec<String> = among.map(|(rows, what)| format!("{} {what}", count(rows))).collect();
         let among = if among.is_empty() { String::new() } else { format!(" ({})", among.join(", ")) };
         let verb = if self.args.dry_run { "would import" } else { "imported" };
-        let mut text = format!(
-            "{verb} {}{among}; too old {}; already there {}",
-            count(it.imported),
-            count(it.too_old),
-            count(it.already_there)
-        );
+        let mut text =
+            format!("{verb} {}{among}; already there {}", count(it.imported), count(it.already_there));
         for (rows, what) in
             [(it.repeated, "same key twice, equal"), (it.skipped, "skipped"), (it.not_sent, "not sent")]
         {
@@ -116,18 +111,6 @@ impl Report<'_> {
                 "error: the import is not finished: fix the cause, and run the same command again".into(),
             );
         }
-        hints.extend(self.too_old().map(|warning| format!("warning: {warning}")));
         hints
-    }
-
-    fn too_old(&self) -> Option<String> {
-        let rows = self.summary.too_old;
-        (rows > 0).then(|| {
-            format!(
-                "too old for the policy's memory: {}, whose retries will run again. To keep them, import again with \
-                 --remember, such as --remember 400d",
-                counted(rows, "row")
-            )
-        })
     }
 }

@@ -2,14 +2,15 @@
 //!
 //! Contract: everything that the command starts is in its group unless it deliberately leaves it, and every signal is
 //! sent to the whole group: `sh -c './job; true'` never leaves `./job` behind. SIGKILL is sent only some time after
-//! SIGTERM, and only if the run has lost its lease, or to the remaining processes of a group whose command was ended by
-//! a signal.
+//! SIGTERM, and only if the run has lost its lease, or to the remaining processes of a group whose command has no
+//! result.
 //!
-//! A command that exits by itself may leave processes behind, like any other; they are not touched.
+//! A command that succeeds or is rejected may leave processes behind, like any other; they are not touched.
 
 use super::capture::{Streams, copy};
 use super::signals::{Signals, asks_for_end};
 use super::terminal::Terminal;
+use crate::watcher::Watcher;
 use rustix::process::{
     Pid, Signal, WaitId, WaitIdOptions, WaitIdStatus, kill_process_group, test_kill_process_group, waitid,
 };
@@ -38,6 +39,7 @@ pub(super) struct Job {
     stdout: Option<ChildStdout>,
     stderr: Option<ChildStderr>,
     changes: tokio::signal::unix::Signal,
+    watcher: Option<Watcher>,
 }
 
 /// The command's process group, whose id is the command's process id.
@@ -83,6 +85,8 @@ pub(super) struct Watch<'a, L, P> {
     pub(super) pausing: P,
     /// The time between SIGTERM and SIGKILL.
     pub(super) patience: Duration,
+    /// The exit statuses other than 0 that are results.
+    pub(super) rejected: &'a [u8],
 }
 
 enum Change {
@@ -92,12 +96,17 @@ enum Change {
 
 impl Job {
     /// Starts the command with this process's directory and environment.
-    pub(super) fn start(command: &[OsString], stdin: Stdio) -> io::Result<Self> {
+    pub(super) fn start(
+        command: &[OsString],
+        stdin: Stdio,
+        mut watcher: Option<Watcher>,
+    ) -> io::Result<Self> {
         let (program, arguments) = command.split_first().ok_or(io::ErrorKind::InvalidInput)?;
         // Subscribe before the start, so that its exit is not missed.
         let changes = signal(SignalKind::child())?;
         let mut child = std::process::Command::new(program)
             .args(arguments)
+            .envs(watcher.as_ref().map(Watcher::variable))
             .stdin(stdin)
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -105,9 +114,10 @@ impl Job {
             .spawn()?;
         let group =
             Group { id: Pid::from_child(&child), is_cut: Cell::new(false), is_over: Cell::new(false) };
+        watcher.iter_mut().for_each(|watcher| watcher.watch(group.id));
         let stdout = child.stdout.take().map(ChildStdout::from_std).transpose()?;
         let stderr = child.stderr.take().map(ChildStderr::from_std).transpose()?;
-        Ok(Self { group, stdout, stderr, changes })
+        Ok(Self { group, stdout, stderr, changes, watcher })
     }
 
     /// Passes on its output and this process's signals, and waits for its exit.
@@ -115,8 +125,8 @@ impl Job {
         self,
         watch: Watch<'_, L, P>,
     ) -> io::Result<Attended> {
-        let Self { group, stdout, stderr, mut changes } = self;
-        let Watch { streams, signals, lost, pausing, patience } = watch;
+        let Self { group, stdout, stderr, mut changes, watcher } = self;
+        let Watch { streams, signals, lost, pausing, patience, rejected } = watch;
         let terminal = Terminal::new();
         let (over, is_over) = watch::channel(false);
         let (hurry, hurries) = watch::channel(false);
@@ -128,8 +138,8 @@ impl Job {
         };
         let ending = async {
             let end = group.end(&mut changes, &terminal, &pausing).await;
-            if matches!(end, Ok(End::Signal(_))) {
-                // The command was killed, so terminate everything that it started, too.
+            if end.as_ref().is_ok_and(|end| !end.is_result(rejected)) {
+                // The command may run again, so nothing that it started may go on.
                 group.signal(Signal::TERM);
             }
             if group.is_cut.get() {
@@ -172,6 +182,7 @@ impl Job {
             }
         };
         group.is_over.set(true);
+        drop(watcher);
         let is_output_cut = stdout.is_cut || stderr.is_cut;
         Ok(Attended { end, stdout: stdout.finish(), stderr: stderr.finish(), is_output_cut, asked, is_lost })
     }
@@ -269,6 +280,11 @@ impl Drop for Group {
 }
 
 impl End {
+    /// Whether it is a success, or one of the `rejected` statuses.
+    fn is_result(self, rejected: &[u8]) -> bool {
+        matches!(self, Self::Status(status) if status == 0 || rejected.iter().any(|it| i32::from(*it) == status))
+    }
+
     fn of(status: &WaitIdStatus) -> Self {
         match status.terminating_signal() {
             Some(signal) => Self::Signal(signal),

@@ -8,10 +8,9 @@
 //! asked to stop, was **interrupted** (Ctrl-C, a deploy, the kernel's out-of-memory killer): its progress is unknown,
 //! so the key is in doubt at once, and the commands that resolve it are printed (see [`doubt`]).
 //!
-//! Outcome classes: exit status 0 is a success; any other is a rejection, as final as a success. If the command cannot
-//! be started, the claim is released: nothing happened. With `--retry-on-failure` only a success is final: no mark is
-//! set, and after any other result the claim is released. With `--revision` a failure leaves the key in doubt: a
-//! rejection would say that the entity is unchanged, and no exit status says that.
+//! Exit status 0 is a success, and one of `--rejected` a rejection; both are final. Any other failure leaves the key in
+//! doubt: no exit status says by itself that nothing happened. If the command cannot be started, the claim is released.
+//! With `--retry-on-failure` no mark is set, and the claim is released where it would be in doubt.
 
 mod capture;
 mod doubt;
@@ -29,6 +28,7 @@ use crate::args::{FirstSentArgs, Globals, RevisionArgs, Target, ms};
 use crate::exit::Exit;
 use crate::render::{Screen, Shown, clamped, span, utc};
 use crate::session::Session;
+use crate::watcher::Watcher;
 use capture::Streams;
 use clap::Args;
 use hapax_client::CompleteReply;
@@ -74,8 +74,10 @@ Examples:
   hapax run migrations 0042 --lease 5m -- psql -f 0042.sql
   hapax run reports.send 2026-11 --retry-on-failure -- send-reports 2026-11
       retried by later runs until one succeeds
+  hapax run payouts.pay p-17 --rejected 3 -- pay p-17
+      exit status 3 is a refusal, which later runs repeat
   hapax run schema.migrate shop --revision 42 --expect 41 -- psql -f 0042.sql
-      only forwards, and only from 41; a failure leaves the key in doubt
+      only forwards, and only from 41
 
   while read -r id sum; do hapax run --no-stdin payouts.pay \"$id\" -- pay \"$id\" \"$sum\"; done < payouts
       one key for each payment: if restarted, it makes only the missing ones
@@ -86,12 +88,12 @@ Processes that the command leaves running must not use its output: hapax reads i
 
 The fingerprint covers the arguments of the command and its input (--stdin): another command or
 another input under the same key is a mismatch.
-Exit status 0 of the command is stored as a success, even after a signal, any other as a rejection:
-both are final. Each output stream is stored up to 127 KiB, with a marker if it was truncated.
+Exit status 0 of the command is stored as a success, even after a signal, and the key is remembered
+for ten years unless a policy says otherwise. Each output stream is stored up to 127 KiB, with a marker if it was truncated.
 The command has a process group of its own: SIGTERM, SIGHUP, SIGINT, SIGQUIT, SIGUSR1 and SIGUSR2
-reach all of it. An interrupted run leaves the key in doubt at once, a crashed one when its lease
-ends: it does not run again until it is resolved. The commands for that are printed. If
-`hapax run` itself was killed with SIGKILL, the command may still be running.
+reach all of it. A failed or interrupted run leaves the key in doubt at once, a crashed one when its
+lease ends: it does not run again until it is resolved. The commands for that are printed. If
+`hapax run` itself is killed, so is the command.
 
 Exit status: that of the command, 128+N if signal N ended it; or one of hapax itself
   124 the lease was lost, or the run reached the policy's max_hold_ms: the command was stopped
@@ -120,8 +122,10 @@ pub(super) struct RunArgs {
     /// State the value at stake, such as 12.34EUR, for the estimate of prevented losses
     #[arg(long, value_name = "AMOUNT", value_parser = values::money)]
     value: Option<Money>,
-    /// Treat only a success as final: after a failure, interruption or crash, a later run tries again. Use it for
-    /// commands that are safe to repeat
+    /// Store these exit statuses as final refusals, which later runs repeat; any other failure leaves the key in doubt
+    #[arg(long, value_name = "STATUS,…", value_delimiter = ',', value_parser = rejection)]
+    rejected: Vec<u8>,
+    /// Let a later run try again after a failure, interruption or crash. Use it for commands that are safe to repeat
     #[arg(long)]
     retry_on_failure: bool,
     /// Wait this long between SIGTERM and SIGKILL if the lease is lost
@@ -279,6 +283,13 @@ impl Run<'_> {
                 }
             },
         };
+        let watcher = match Watcher::start() {
+            Ok(watcher) => watcher,
+            Err(error) => {
+                self.release(token, "the command could not be watched").await;
+                return Err(anyhow::Error::new(error).context("cannot start the watcher of the command"));
+            }
+        };
         let terms = Terms {
             address: self.args.target.address(self.globals),
             token,
@@ -307,7 +318,7 @@ impl Run<'_> {
             self.release(token, "interrupted before the command started").await;
             return Ok(Ended::With(Exit::Command(status_of(signal.as_raw()))));
         }
-        let job = match input.stdin().and_then(|stdin| Job::start(&self.args.command, stdin)) {
+        let job = match input.stdin().and_then(|stdin| Job::start(&self.args.command, stdin, Some(watcher))) {
             Ok(job) => job,
             Err(error) => {
                 lease.clear_checkpoint().await;
@@ -338,6 +349,7 @@ impl Run<'_> {
                 ));
             },
             patience: self.args.kill_after,
+            rejected: &self.args.rejected,
         };
         match Box::pin(job.attend(watch)).await {
             Ok(attended) if attended.is_output_cut => {
@@ -369,7 +381,9 @@ impl Run<'_> {
             ran.ended(self.screen, "lease_lost", granted.attempt)?;
             return Ok(Exit::LeaseLost);
         }
-        if self.args.retry_on_failure && ran.status != 0 {
+        let is_result =
+            ran.status == 0 || (interrupted.is_none() && self.args.rejected.contains(&ran.status));
+        if self.args.retry_on_failure && !is_result {
             let why =
                 interrupted.map_or_else(|| format!("exit status {}", ran.status), |by| interrupted_by(&by));
             self.release(granted.token, &why).await;
@@ -380,9 +394,8 @@ impl Run<'_> {
             self.leave_in_doubt(&interrupted_by(&by), granted, lease, signals).await;
             return ran.ended(self.screen, "interrupted", granted.attempt);
         }
-        if self.args.revision.number().is_some() && ran.status != 0 {
-            let what =
-                format!("the command failed (exit status {}), and may have changed something", ran.status);
+        if !is_result {
+            let what = format!("the command failed (exit status {}), and may have had an effect", ran.status);
             self.leave_in_doubt(&what, granted, lease, signals).await;
             return ran.ended(self.screen, "in_doubt", granted.attempt);
         }
@@ -505,9 +518,8 @@ impl Run<'_> {
             // A reset would forget the revisions as well.
             Reply::Spent(_) if self.args.revision.number().is_some() => None,
             Reply::InDoubt(it) => {
-                let text = "an earlier run was interrupted, crashed or lost its lease; its command may even be running still, \
-                            where `hapax run` was killed (SIGKILL). After a failover it may instead have run in the other region, and \
-                            the doubt ends when that returns. Otherwise find out what it did, then";
+                let text = "an earlier run failed, was interrupted, crashed or lost its lease. After a failover it may instead \
+                            have run in the other region, and the doubt ends when that returns. Otherwise find out what it did, then";
                 Some(format!("{text}\n{}", self.to_resolve(it.token, Some(it.since))))
             }
             Reply::Mismatch(_) => {
@@ -544,6 +556,16 @@ impl Run<'_> {
     /// Prints a message to the user, separate from the command's output. It does not matter if this fails.
     fn say(&self, text: &str) {
         let _unread = self.screen.err(&format!("hapax: {text}\n"));
+    }
+}
+
+/// An exit status that can be a refusal.
+fn rejection(text: &str) -> Result<u8, &'static str> {
+    let status =
+        text.parse().ok().filter(|status: &u8| *status != 0).ok_or("not an exit status from 1 to 255")?;
+    match result::signal_of_shell_status(status.into()) {
+        Some(_) => Err("a shell exits with 130 to 159 after a signal"),
+        None => Ok(status),
     }
 }
 

@@ -130,6 +130,6 @@ pub(super) fn with_cut_output(exit: Exit) -> Exit {
 
 /// The signal that ended a shell's last command, from the shell's exit status. Lower statuses than that of SIGINT are
 /// also used by programs for their own errors.
-fn signal_of_shell_status(status: i32) -> Option<i32> {
+pub(super) fn signal_of_shell_status(status: i32) -> Option<i32> {
     (130..160).contains(&status).then_some(status - 128)
 }

@@ -26,9 +26,10 @@ fn words(line: &str) -> Vec<OsString> {
 
 /// Runs a line of shell whose lease is lost when `lost` ends.
 async fn attend(line: &str, lost: impl Future<Output = ()>, patience: Duration) -> Attended {
-    let job = Job::start(&words(line), Stdio::null()).unwrap();
+    let job = Job::start(&words(line), Stdio::null(), None).unwrap();
     let watch = Watch {
         streams: Streams::Kept,
+        rejected: &[],
         signals: &mut Signals::none(),
         lost: async {
             lost.await;
@@ -123,14 +124,14 @@ async fn output_and_exit_status_of_a_command() {
     );
     let ran = run("kill -9 $$").await;
     assert_eq!((ran.status, ran.signalled), (137, true));
-    assert!(Job::start(&["/nonexistent/command".into()], Stdio::null()).is_err());
+    assert!(Job::start(&["/nonexistent/command".into()], Stdio::null(), None).is_err());
 }
 
 #[tokio::test]
 async fn a_process_left_behind_does_not_hold_the_run() {
-    let left = tokio::time::timeout(Duration::from_secs(20), run("echo out; sleep 60 & exit 3")).await;
+    let left = tokio::time::timeout(Duration::from_secs(20), run("echo out; sleep 60 & exit 0")).await;
     let ran = left.expect("the run ends without the process that it left behind");
-    assert_eq!((ran.status, ran.stdout.as_slice()), (3, &b"out\n"[..]));
+    assert_eq!((ran.status, ran.stdout.as_slice()), (0, &b"out\n"[..]));
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 //! Contract: the rows of one address are sent one after another, and rows are counted in the order of the file. After
 //! an error that is not about its row nothing more is sent, so no row overtakes one whose fate is unknown.
 
+use super::memory::{KnownPolicies, keep_from};
 use super::pace::Pace;
 use super::records::{Content, Entry, Records};
 use super::repeats::{Relation, Repeat, Repeats};
@@ -14,12 +15,12 @@ use futures_util::stream::FuturesOrdered;
 use hapax_client::{Client, Error};
 use hapax_core::portable::PortableState;
 use hapax_core::request::ImportAsk;
-use hapax_core::{Address, Ask, ErrorCode, Operation, Portable, Reply, Request};
+use hapax_core::{Address, Ask, ErrorCode, LogTime, Operation, Portable, Reply, Request};
 use indicatif::ProgressBar;
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::time::Duration;
-use tokio::sync::oneshot;
+use tokio::sync::{Mutex, oneshot};
 use tokio::time::{Instant, sleep_until};
 
 /// The size limit for the rows that are under way.
@@ -29,6 +30,8 @@ const BYTES_MAX: usize = 8 << 20;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Sending {
     pub(crate) remember_ms: Option<u64>,
+    /// Whether memories count from the rows' own times, so that old rows are left out.
+    pub(crate) skip_old: bool,
     pub(crate) dry_run: bool,
     pub(crate) rows_per_second: Option<u32>,
 }
@@ -39,6 +42,7 @@ pub(super) struct Sender<'a> {
     sending: Sending,
     /// The operations whose keys are remembered for at least this long.
     memories: Vec<(Operation, Duration)>,
+    policies: Mutex<KnownPolicies>,
     pace: RefCell<Pace>,
     is_stopped: Cell<bool>,
     /// For each address under way: its latest row, and a channel that closes when that is answered.
@@ -54,7 +58,15 @@ struct Turn {
 impl<'a> Sender<'a> {
     pub(super) fn new(client: &'a Client, sending: Sending, memories: Vec<(Operation, Duration)>) -> Self {
         let pace = RefCell::new(Pace::new(sending.rows_per_second, Instant::now()));
-        Self { client, sending, memories, pace, is_stopped: Cell::new(false), latest: RefCell::default() }
+        Self {
+            client,
+            sending,
+            memories,
+            policies: Mutex::default(),
+            pace,
+            is_stopped: Cell::new(false),
+            latest: RefCell::default(),
+        }
     }
 
     /// Sends every record. If the file fails, the rows under way are still counted.
@@ -150,21 +162,8 @@ impl<'a> Sender<'a> {
         if let Some(earlier) = turn.after.take() {
             let _closed = earlier.await;
         }
-        let Sending { remember_ms, dry_run, .. } = self.sending;
-        let memory = self.memories.iter().find(|(it, _)| it.as_str() == address.operation());
-        let remember_ms = remember_ms.max(memory.map(|(_, it)| ms(*it)));
-        let mut counted = Counted::NotSent;
-        if !self.is_stopped.get() {
-            let ask = Ask::Import(ImportAsk { address: address.clone(), record, remember_ms, dry_run });
-            let begun = Instant::now();
-            // Boxed, since this future is large, and the row's is moved several times.
-            let answer = Box::pin(self.client.call(Request { not_after: None, ask })).await;
-            self.pace.borrow_mut().answered(begun.elapsed());
-            counted = match answer {
-                Ok(answer) => self.of_reply(&answer.reply, &address, repeat),
-                Err(error) => self.of_error(&error),
-            };
-        }
+        // Boxed, since this future is large, and the row's is moved several times.
+        let counted = Box::pin(self.import(&address, record, repeat)).await;
         let mut latest = self.latest.borrow_mut();
         if latest.get(&address).is_some_and(|(it, _)| *it == line) {
             latest.remove(&address);
@@ -172,9 +171,50 @@ impl<'a> Sender<'a> {
         counted
     }
 
+    async fn import(&self, address: &Address, mut record: Portable, repeat: Option<Repeat>) -> Counted {
+        let Sending { remember_ms, skip_old, dry_run, .. } = self.sending;
+        let memory = self.memories.iter().find(|(it, _)| it.as_str() == address.operation());
+        let mut remember_ms = remember_ms.max(memory.map(|(_, it)| ms(*it)));
+        let mut policies = self.policies.lock().await;
+        if self.is_stopped.get() {
+            return Counted::NotSent;
+        }
+        if !skip_old {
+            let now = LogTime(self.client.env().wall_ms());
+            match policies.of(self.client, address).await {
+                Ok(policy) => remember_ms = keep_from(now, &mut record, &policy, remember_ms),
+                Err(error) => return self.without_policy(&error),
+            }
+        }
+        drop(policies);
+
+        let may_end = skip_old || matches!(record.state, PortableState::Open(_));
+        let ask = Ask::Import(ImportAsk { address: address.clone(), record, remember_ms, dry_run });
+        let begun = Instant::now();
+        let answer = self.client.call(Request { not_after: None, ask }).await;
+        self.pace.borrow_mut().answered(begun.elapsed());
+        match answer.map(|answer| answer.reply) {
+            Ok(Reply::TooOld) if may_end => Counted::Skipped,
+            Ok(Reply::TooOld) => {
+                let why = "the policy's memory is too short to keep it: give --remember, or --skip-old";
+                Counted::Problem(Trouble::Refused, why.to_owned())
+            }
+            Ok(reply) => self.of_reply(&reply, address, repeat),
+            Err(error) => self.of_error(&error),
+        }
+    }
+
+    fn without_policy(&self, error: &anyhow::Error) -> Counted {
+        self.is_stopped.set(true);
+        let why = match error.downcast_ref::<Error>() {
+            Some(error) if error.code() != ErrorCode::Invalid => return self.of_error(error),
+            _ => format!("the node does not report its policy; upgrade the nodes first: {error:#}"),
+        };
+        Counted::Problem(Trouble::Refused, why)
+    }
+
     fn of_reply(&self, reply: &Reply, address: &Address, repeat: Option<Repeat>) -> Counted {
         match (reply, repeat) {
-            (Reply::TooOld, _) => Counted::TooOld,
             (Reply::Imported(_), Some(it)) if self.sending.dry_run => match it.is_equal {
                 true => Counted::Repeated,
                 false => unlike(address, it.of),

@@ -15,7 +15,6 @@ const PROBLEMS_MAX: u64 = 10;
 #[derive(Debug)]
 pub(super) enum Counted {
     Imported(StateKind),
-    TooOld,
     AlreadyThere,
     /// An earlier row of the file is equal.
     Repeated,
@@ -55,7 +54,6 @@ pub(crate) struct Summary {
     pub(crate) imported: u64,
     pub(crate) in_doubt: u64,
     pub(crate) spent: u64,
-    pub(crate) too_old: u64,
     pub(crate) already_there: u64,
     pub(crate) repeated: u64,
     pub(crate) skipped: u64,
@@ -115,7 +113,6 @@ impl Tally {
                 summary.spent += u64::from(*state == StateKind::Spent);
                 &mut summary.imported
             }
-            Counted::TooOld => &mut summary.too_old,
             Counted::AlreadyThere => &mut summary.already_there,
             Counted::Repeated => &mut summary.repeated,
             Counted::Skipped => &mut summary.skipped,

@@ -20,11 +20,12 @@ pub(crate) struct Meaning {
     /// Make the key like this: a column, or a template such as '{merchant}:{order_id}'
     #[arg(long, value_name = "TEMPLATE")]
     pub(super) key: Option<String>,
-    /// Count retention and memory from the time in this column; default: now
+    /// Count the retention from the time in this column; default: now
     #[arg(long, value_name = "COLUMN")]
     pub(super) completed_at: Option<String>,
     /// Say how each row ended: success, rejected, error, in_doubt or skip; a column with these words; or a column and
-    /// what its values mean, such as 'status:paid=success,pending=in_doubt,*=skip'. Default: success
+    /// what its values mean, such as 'status:paid=success,pending=in_doubt,*=skip'. It is required, unless --http
+    /// and --status decide
     #[arg(long, value_name = "STATE")]
     pub(super) state: Option<String>,
     /// Take the fingerprint from the JSON request in this column, as the SDKs and the HTTP API do; with --http, the
@@ -101,4 +102,11 @@ pub(crate) struct Meaning {
     pub(super) unwrap: bool,
     #[command(flatten)]
     pub(super) middleware: Middleware,
+}
+
+impl Meaning {
+    /// Whether it says how each row ended. Only the rules of HTTP give a status a meaning.
+    pub(crate) fn decides_states(&self) -> bool {
+        self.state.is_some() || (self.http.is_some() && self.status.is_some())
+    }
 }

@@ -99,7 +99,8 @@ pub async fn serve<H: Health, F: Figures>(
     }
     let is_local = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
     let checks_host = is_local && security.tls().is_none();
-    let routes = serve::Routes { router: router.with_state(Shared { metrics, health }), guarded, checks_host };
+    let routes =
+        serve::Routes { router: router.with_state(Shared { metrics, health }), guarded, checks_host };
     serve::serve(listener, limits, security, (routes, open), stop).await;
 }
 

@@ -96,6 +96,10 @@ impl Inspection {
                 let parts = self.ask_all(&node, &Ask::Tenant { tenant: tenant.clone() }).await;
                 reports::tenant_json(parts, tenant, &node.context().map.policies().index, sees)
             }
+            Question::Policy(pair) => {
+                fit::whole(node.context().map.policies().index.find(&pair.tenant, &pair.operation))
+            }
+            Question::ConfiguredPolicies => fit::whole(&node.context().config.policies),
             Question::Region(_) | Question::Inbox => {
                 Err(Refusal::definite(hapax_core::ErrorCode::Invalid, "this is no question for telemetry"))
             }

@@ -37,7 +37,9 @@ pub fn target(question: &Question) -> Result<Option<Target>, Refusal> {
         | Question::Top
         | Question::Anomalies { .. }
         | Question::Region(_)
-        | Question::Inbox => {
+        | Question::Inbox
+        | Question::Policy(_)
+        | Question::ConfiguredPolicies => {
             return Ok(None);
         }
         Question::Tenant { tenant } => return Ok(Tenant::new(tenant).map(|_| None)?),
@@ -69,6 +71,10 @@ pub fn check(access: &Access, client: &Principal, question: &Question) -> Result
             return Err(Refusal::definite(hapax_core::ErrorCode::Forbidden, why));
         }
         Question::Inbox => return Ok(()),
+        Question::Policy(pair) => {
+            return access.check_operator(client, Some(&pair.tenant), Some(&pair.operation));
+        }
+        Question::ConfiguredPolicies => return access.check_cluster(client),
         _ => {}
     }
     let Some(Target { tenant, operation, .. }) = target(question)? else {

@@ -115,6 +115,10 @@ pub enum Question {
     },
     /// Answered with [`InboxRanges`]. Role resolver, reader or operator, for any tenant.
     Inbox,
+    /// Answered with the policy that the node applies to a tenant's operation. Role operator.
+    Policy(Pair),
+    /// Answered with the policies of the node's configuration. Role admin for the cluster.
+    ConfiguredPolicies,
     /// About routes.
     Region(RegionQuestion),
 }

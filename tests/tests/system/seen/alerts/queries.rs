@@ -103,7 +103,16 @@ mod long {
             Load::requests(&shop.gateway, "/charges"),
         ];
         let prometheus = Prometheus::start(&cluster, Some(&shop.metrics)).await?;
-        let import = ["import", "-", "--tenant", "acme", "--operation", "payments.charge", "--key", "id"];
+        let import = [
+            "import",
+            "-",
+            "--tenant",
+            "acme",
+            "--operation",
+            "payments.charge",
+            "--key=id",
+            "--state=success",
+        ];
         let imported = cluster.command().run_with(b"id\nold-1\nold-2\n", &import).await?;
         ensure!(imported.status == 0, "{}", imported.stderr);
 

@@ -130,7 +130,7 @@ mod long {
 
         let file = us.path("policies.toml");
         fs::write(&file, "[policies.default]\nmode = 'observe'\n")?;
-        let set = ["policy", "set", &file.display().to_string(), "--replaces", "0"];
+        let set = ["policy", "set", &file.display().to_string(), "--replaces", "0", "--weaken"];
         us.command().succeeds(&set).await?;
         prometheus.firing(&ALERTS[8..]).await?;
         eu.command().succeeds(&set).await?;
