@@ -9,6 +9,7 @@ import (
 
 	"hapax"
 	"hapax/internal/testkit"
+	"hapax/internal/wire"
 )
 
 func jwt(claims string) string {
@@ -49,5 +50,16 @@ func TestACallerThatOnlyLooksOddIsTaken(t *testing.T) {
 		jwt(`{"sub":"exp"}`), "shop.example.com", "0x" + strings.Repeat("c0", 20), `{"shop": {"id": 1}}`, "{3F2504E0-4F89-11D3-9A0C-0305E82C3301}",
 	} {
 		testkit.Equal(t, []any{caller, post(protect(c, echo, constantCaller(caller)), "/", "").Code}, []any{caller, http.StatusOK})
+	}
+}
+
+func TestTheLogLacksTheHashOfACredential(t *testing.T) {
+	const credential = "Basic bS0xOnNlY3JldA=="
+	refuses := testkit.Proxy(t, func(w http.ResponseWriter, _ *http.Request) bool { return testkit.Refuse(w, 403, "forbidden") })
+	for _, node := range []string{testkit.Env(t, "HAPAX_NODES"), refuses} {
+		var log testkit.Log
+		c := testkit.Client(t, hapax.Config{Nodes: []string{node}, Tenant: "acme", Logger: log.Logger()})
+		post(protect(c, crash, constantCaller(credential)), "/", "")
+		testkit.Equal(t, []int{log.Count(wire.Digest([]byte(credential))), log.Count("acme/~hash")}, []int{0, 1})
 	}
 }

@@ -142,7 +142,7 @@ func (e *exchange) recoverDoubt(ctx context.Context, address wire.Address, reply
 }
 
 func (e *exchange) refuse(ctx context.Context, err error) *wire.Response {
-	e.log(e.r).ErrorContext(ctx, "hapax: the key could not be claimed", "tenant", e.address.Tenant, "error", err)
+	e.log(e.r).ErrorContext(ctx, "hapax: the key could not be claimed", "tenant", wire.ShownTenant(e.address.Tenant), "error", err)
 	var refusal *wire.Error
 	if errors.As(err, &refusal) {
 		return notClaimed(refusal.Name)

@@ -81,7 +81,7 @@ func (c *Client) Shared() *sync.Map { return &c.shared }
 
 // Log returns the logger, with the attributes of a record.
 func (c *Client) Log(a Address) *slog.Logger {
-	return c.Logger().With("tenant", a.Tenant, "operation", a.Operation, "key", a.Key)
+	return c.Logger().With("tenant", ShownTenant(a.Tenant), "operation", a.Operation, "key", a.Key)
 }
 
 // Logger returns the logger.

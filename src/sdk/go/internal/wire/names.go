@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -29,4 +30,11 @@ func CheckOperation(operation string) error {
 		return fmt.Errorf("the operation %q is not 1 to 128 of a-z 0-9 . _ -", operation)
 	}
 	return nil
+}
+
+var hashedSegment = regexp.MustCompile(`\b[0-9a-f]{64}\b`)
+
+// ShownTenant returns a tenant for a log. A hashed segment may be that of a credential, which a reader could then guess offline.
+func ShownTenant(tenant string) string {
+	return hashedSegment.ReplaceAllString(tenant, "~hash")
 }
