@@ -17,7 +17,7 @@ from ._attempt import left_doubt
 from ._decorator import idempotent
 from ._revisions import check_revision
 from ._typing import Decorator
-from .errors import HapaxError, InDoubt, InFlight, LostLease, Superseded, TryAgain, Unavailable, Unrecorded
+from .errors import HapaxError, InDoubt, InFlight, LostLease, Superseded, TryAgain, Unavailable, Unrecorded, _has_unknown_member
 
 __all__ = ["idempotent_task"]
 
@@ -95,7 +95,7 @@ def _is_delivery(task: Task, function: Callable[..., Any]) -> bool:
 
 
 def _can_be_lifted(error: Exception) -> bool:
-    return type(error) is HapaxError and error.reply not in _FINAL_REPLIES
+    return type(error) is HapaxError and (error.reply not in _FINAL_REPLIES or _has_unknown_member(error.answer))
 
 
 def _queued_at(function: Callable[..., Any]) -> datetime | None:

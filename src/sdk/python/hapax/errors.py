@@ -13,11 +13,15 @@ _ADVICE = {
 }
 
 
+def _has_unknown_member(answer: Answer) -> bool:
+    return answer.get("reply") == "invalid" and "not a member of this call" in str(answer.get("detail"))
+
+
 def _advice(answer: Answer) -> str | None:
     reply = str(answer.get("reply"))
     if reply == "mismatch" and "hapax:types:python" in (answer.get("fields") or ()):
         return "the request has the same JSON form as the first, but other classes or private attributes"
-    if reply == "invalid" and "not a member of this call" in str(answer.get("detail")):
+    if _has_unknown_member(answer):
         return "if you did not give it, upgrade the nodes first, and then this package"
     return _ADVICE.get(reply)
 

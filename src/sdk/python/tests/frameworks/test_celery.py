@@ -176,6 +176,19 @@ def test_a_refusal_that_can_be_lifted_postpones_the_task(app, kind, reply, sent)
     assert deliver(charge, retries=3)[1] == sent
 
 
+def test_a_task_waits_for_nodes_that_must_be_upgraded(app):
+    class Older(hapax.Client):
+        def call(self, *_, **__):
+            raise hapax.HapaxError({"reply": "invalid", "definite": True, "detail": "queued_at_ms is not a member of this call"})
+
+    @app.task(shared=False)
+    @once(client=Older())
+    def charge():
+        pytest.fail("it ran")
+
+    assert deliver(charge)[1] == [0]
+
+
 @pytest.mark.parametrize("error", [SoftTimeLimitExceeded, OSError, hapax.Unavailable({})])
 def test_a_task_that_leaves_doubt_comes_again_for_recover(app, error):
     @app.task(shared=False)
