@@ -10,7 +10,7 @@ public class Charge {
         var order = new Order("order-81", new BigDecimal("12.30"));
         try (var client = HapaxClient.create()) {
             for (int i = 0; i < 2; i++) {
-                var done = client.once("payments.charge", order.id(), order, Receipt.class).strict(true).execute(execution -> {
+                var done = client.once("payments.charge", order.id(), order, Receipt.class).execute(execution -> {
                     System.out.println("charging " + order.amount()); // call the bank here
                     return new Receipt(7, order.amount());
                 });

@@ -13,7 +13,7 @@ import java.util.Optional;
 public class Shop {
     public static void main(String[] args) throws Exception {
         var after = Duration.ofMillis(Long.parseLong(System.getenv().getOrDefault("RECOVER_AFTER_MS", "900000")));
-        var idempotency = IdempotencyFilter.builder().strict(true)
+        var idempotency = IdempotencyFilter.builder()
                 .caller(request -> request.getAttribute("merchant"))
                 .route("/v1/charges", route -> route.operation("payments.charge").recover(after, Shop::askBank))
                 .build();

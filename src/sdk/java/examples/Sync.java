@@ -10,7 +10,7 @@ public class Sync {
             for (var event : List.of(new Event("sub-81", 7, "pro"), new Event("sub-81", 6, "free"))) {
                 try {
                     var done = client.once("subscriptions.sync", event.subscription(), event, String.class)
-                            .strict(true).revision(event.sequence())
+                            .revision(event.sequence())
                             .execute(execution -> event.plan()); // update your database here
                     System.out.println(done.value());
                 } catch (SupersededException late) {

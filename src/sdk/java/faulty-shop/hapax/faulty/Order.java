@@ -1,6 +1,5 @@
 package hapax.faulty;
 
-import hapax.Execution;
 import hapax.Reply;
 import hapax.internal.Json;
 import hapax.servlet.IdempotencyFilter;
@@ -11,10 +10,9 @@ import java.net.HttpURLConnection;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.util.Map;
-import java.util.Optional;
 
 /** One request of a faulty shop, which {@code src/sdk/README.md} describes. Both shops are built with this folder. */
-record Order(String name, Optional<Execution> run) {
+record Order(String name) {
     /** An exception that the application's error handler turns into a status. */
     static final class Refused extends RuntimeException {
         private static final long serialVersionUID = 1;
@@ -38,11 +36,11 @@ record Order(String name, Optional<Execution> run) {
     }
 
     static Order of(HttpServletRequest request) {
-        return new Order(request.getHeader("X-Order"), IdempotencyFilter.execution(request));
+        return new Order(request.getHeader("X-Order"));
     }
 
     static IdempotencyFilter filter() {
-        return IdempotencyFilter.builder().strict(true).oneCaller().route("/lax/orders", route -> route.strict(false)).build();
+        return IdempotencyFilter.builder().oneCaller().build();
     }
 
     /** Obeys the script. Returns whether to break a constraint. */
@@ -52,10 +50,6 @@ record Order(String name, Optional<Execution> run) {
 
     boolean at(String place, int timeoutMs) {
         Reply instruction = call("SCRIPT", "/at", Map.of("order", name, "place", place), timeoutMs);
-        if (instruction.flag("mark")) {
-            run.orElseThrow().mark();
-        }
-
         instruction.number("status").map(Long::intValue).ifPresent(status -> {
             throw instruction.flag("raise") ? new Refused(status) : new Returned(status);
         });

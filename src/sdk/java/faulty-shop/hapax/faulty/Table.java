@@ -61,7 +61,8 @@ public final class Table {
                 case "outcomes" -> route.outcomes(Json.object(value).entrySet().stream()
                         .collect(Collectors.toMap(it -> Integer.valueOf(it.getKey()),
                                 it -> Outcome.valueOf(upper(it.getValue())))));
-                case "shed_within_ms" -> route.shedWithin(Duration.ofMillis((Long) value));
+                case "secret" -> route.secret((String) value);
+                case "verified_by_proxy" -> route.verifiedByProxy((Boolean) value);
                 case "warn" -> route.warn((Boolean) value);
                 case "key_from" -> route.keyFrom(value instanceof String one ? List.of(one) : List.of(list));
                 case "strict" -> route.strict((Boolean) value);
@@ -72,8 +73,11 @@ public final class Table {
                 case "keep_body" -> route.keepBody((Boolean) value);
                 case "any_path" -> route.anyPath((Boolean) value);
                 case "first_sent_from" -> route.firstSentFrom((String) value);
-                case "webhook", "on_failure" -> route.webhook(Webhook.valueOf(upper(options.members().get("webhook"))),
-                        OnFailure.valueOf(upper(options.members().get("on_failure"))));
+                case "webhook", "on_failure" -> {
+                    Webhook sender = Webhook.valueOf(upper(options.members().get("webhook")));
+                    options.text("on_failure").ifPresentOrElse(it -> route.webhook(sender, OnFailure.valueOf(upper(it))),
+                            () -> route.webhook(sender));
+                }
                 case "recover_after_ms" -> route.recover(Duration.ofMillis((Long) value), Table::recover);
                 default -> throw new IllegalArgumentException("unknown option " + name);
             }

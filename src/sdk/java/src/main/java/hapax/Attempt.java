@@ -6,7 +6,9 @@ import hapax.internal.Address;
 import hapax.internal.Claim;
 import hapax.internal.Clock;
 import hapax.internal.Core;
+import hapax.internal.Decoder;
 import hapax.internal.Failures;
+import hapax.internal.JoinedWork;
 import hapax.internal.Lazy;
 import hapax.internal.Lease;
 import hapax.internal.Log;
@@ -22,6 +24,7 @@ import java.lang.reflect.Type;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.function.Predicate;
 
 /** One call of {@code execute}: it claims the key, and turns the end of the work into an outcome. */
@@ -32,13 +35,14 @@ final class Attempt<T> {
 
     /** {@code retentionMs}, {@code resolver} and {@code supervisor} may be null. */
     record Options(Type type, long waitMs, boolean marks, Long retentionMs, Predicate<Exception> rejected,
-            Predicate<Exception> retryable, boolean isStrict, Resolver resolver, Supervisor supervisor) {}
+            Predicate<Exception> retryable, Resolver resolver, Supervisor supervisor) {}
 
     private final Core core;
     private final Address address;
     private final Map<String, Object> claim;
     private final Options options;
     private final Attempt<?> enclosing = WORKING.get();
+    private Supervisor supervisor;
     private boolean isTakenOver;
 
     Attempt(Core core, Address address, Map<String, Object> claim, Options options) {
@@ -49,9 +53,6 @@ final class Attempt<T> {
     }
 
     <E extends Exception> Executed<T> execute(Work<? extends T, E> work) throws E {
-        if (options.supervisor == null) {
-            Transactions.warnIfOpen("execute of " + address.operation(), "commit inside the work");
-        }
         core.marks().exitHook().enter(this, address, enclosing != null);
         try {
             return claimAndRun(work);
@@ -62,7 +63,8 @@ final class Attempt<T> {
 
     private <E extends Exception> Executed<T> claimAndRun(Work<? extends T, E> work) throws E {
         boolean isNested = enclosing != null && enclosing.holds(address);
-        long until = Clock.now() + (isNested ? 0 : options.waitMs);
+        Optional<JoinedWork.Pending> pending = Transactions.pending(address);
+        long until = Clock.now() + (isNested || pending.isPresent() ? 0 : options.waitMs);
         boolean mayRecover = options.resolver != null;
         int lapsed = 0;
         while (true) {
@@ -80,6 +82,8 @@ final class Attempt<T> {
                 reply = Replies.local("ended", "the lease ended before the work began");
             } else if (reply.is("in_flight") && isNested) {
                 reply = nested(reply);
+            } else if (reply.is("in_flight") && isOwnRevision(reply) && pending.map(JoinedWork.Pending::result).isPresent()) {
+                return replay(pending.get().result(), reply); // Both calls stand or fall with one transaction.
             }
             boolean claimsAgain = switch (reply.name()) {
                 case "ended" -> ++lapsed < LAPSED_GRANTS_MAX;
@@ -106,9 +110,7 @@ final class Attempt<T> {
     }
 
     private boolean holds(Address other) {
-        boolean isSame = address.key().equals(other.key()) && address.operation().equals(other.operation())
-                && address.tenant().equals(other.tenant());
-        return isSame || (enclosing != null && enclosing.holds(other));
+        return address.isSameRecord(other) || (enclosing != null && enclosing.holds(other));
     }
 
     /** Returns null if the lease is over already. */
@@ -131,6 +133,10 @@ final class Attempt<T> {
         } else if (stored == null) {
             throw new SpentException(spent("it ran, and its result was not kept"), null);
         }
+        return replay(stored, reply);
+    }
+
+    private Executed<T> replay(Stored stored, Reply reply) {
         try {
             return new Executed<>(stored.decode(options.type), true, reply);
         } catch (IllegalArgumentException e) {
@@ -146,8 +152,10 @@ final class Attempt<T> {
         Attempt<?> outer = WORKING.get();
         try {
             WORKING.set(this);
+            JoinedWork joined = options.supervisor == null ? new JoinedWork(address) : null;
+            supervisor = joined == null ? options.supervisor : joined;
             T value;
-            try {
+            try (joined) {
                 value = finished(work.run(lease));
             } catch (Throwable thrown) {
                 endFailed(lease, thrown);
@@ -155,10 +163,12 @@ final class Attempt<T> {
                 throw thrown;
             }
             Result result = encode(lease, "success", value, options.type);
+            if (joined != null && result.bytes() != null) {
+                joined.returned(new Stored(result.bytes(), result.isJson(), core.codec()));
+            }
             Reply reply = offer(lease, End.SUCCESS, null, () -> lease.end("complete", result))
                     ? Replies.local("granted", "the outcome waits for a transaction") : complete(lease, result, value, null);
-            readBack(result);
-            return new Executed<>(value, false, reply);
+            return new Executed<>(readBack(result, value), false, reply);
         } finally {
             WORKING.set(outer);
             if (!isTakenOver) {
@@ -169,7 +179,7 @@ final class Attempt<T> {
 
     /** Returns whether a supervisor ends the claim. */
     private boolean offer(Lease lease, End end, Throwable thrown, Runnable asSaid) {
-        isTakenOver = options.supervisor != null && options.supervisor.takesOver(lease, end, thrown, asSaid);
+        isTakenOver = supervisor.takesOver(lease, end, thrown, asSaid);
         return isTakenOver;
     }
 
@@ -180,17 +190,22 @@ final class Attempt<T> {
         }
     }
 
-    /** Otherwise only the first retry would show that the codec cannot read what it wrote. */
-    private void readBack(Result result) {
+    /**
+     * Otherwise only the first retry would show that the codec cannot read what it wrote. Returns what the first caller gets: where
+     * the declared type does not say what to rebuild, that is the JSON form, as for a retry.
+     */
+    private T readBack(Result result, T value) {
         try {
             if (result.isJson()) {
-                new Stored(result.bytes(), true, core.codec()).decode(options.type);
+                T rebuilt = new Stored(result.bytes(), true, core.codec()).decode(options.type);
+                return Decoder.hasUntypedPart(options.type) ? rebuilt : value;
             }
         } catch (IllegalArgumentException | LinkageError | StackOverflowError e) {
             Throwable cause = requireNonNullElse(e.getCause(), e); // Not its message, which may hold the result.
             Log.errorOnce("a result of " + address.operation() + " is stored, but cannot be read back as "
                     + options.type.getTypeName() + " (" + cause.getClass().getName() + "): its retries get SpentException");
         }
+        return value;
     }
 
     @SuppressWarnings("unchecked") // T is Object.
@@ -203,7 +218,7 @@ final class Attempt<T> {
         Throwable thrown = Failures.unwrap(wrapped);
         String threw = "the work threw " + thrown.getClass().getName(); // Not its message, which may hold secrets.
         Predicate<Throwable> isOfKind = isRefusal(thrown) ? it -> isRefusal(it) || hadNoEffect(it) : this::hadNoEffect;
-        if (!Failures.speaksForAll(wrapped, Failures::unwrapOnce, isOfKind, options.isStrict)) {
+        if (!Failures.speaksForAll(wrapped, Failures::unwrapOnce, isOfKind)) {
             threw += isOfKind.test(thrown) ? ", but another of its steps may have had an effect" : "";
         } else if (thrown instanceof RejectException rejection) {
             throw reject(lease, rejection.result(), thrown);

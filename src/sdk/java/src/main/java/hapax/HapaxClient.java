@@ -12,14 +12,18 @@ import hapax.internal.Encoder;
 import hapax.internal.ExitHook;
 import hapax.internal.Json;
 import hapax.internal.Lease;
+import hapax.internal.Progress;
 import hapax.internal.Replies;
+import hapax.internal.RequestTypes;
 import hapax.internal.Resolver;
 import hapax.internal.RevisionMembers;
 import hapax.internal.Text;
 import java.net.URLEncoder;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.Collections;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
@@ -69,7 +73,7 @@ public final class HapaxClient implements AutoCloseable {
      * Describes work that runs once for this key. Nothing is sent before {@link Once#execute}.
      *
      * @param request what defines the request; the same key with another one is a {@link MismatchException}
-     * @throws IllegalArgumentException if the request has no faithful form, or the result could not be rebuilt
+     * @throws IllegalArgumentException if the request is null or has no faithful form, or the result could not be rebuilt
      */
     public <T> Once<T> once(String operation, String key, Object request, Class<T> result) {
         return once(operation, Key.of(key), request, result);
@@ -93,7 +97,7 @@ public final class HapaxClient implements AutoCloseable {
     /**
      * Sends one verb with the members of the HTTP API. A claim gets a nonce. {@code request}, {@code result} and
      * {@code checkpoint} are bytes or go through the codec, and {@code token} may be a number. {@code revision} and
-     * {@code expect} are integers or their digits.
+     * {@code expect} are integers or their digits. A claim whose lease ends is in doubt, unless it had {@code mark: false}.
      *
      * @throws HapaxException for every refusal; a replay is none, whatever its outcome
      */
@@ -101,9 +105,15 @@ public final class HapaxClient implements AutoCloseable {
         var body = new HashMap<String, Object>();
         if (verb == Verb.CLAIM) {
             core.obligations().requireOpen();
+            Progress.noteClaim();
             body.put("nonce", UUID.randomUUID().toString());
         }
         members.forEach((name, value) -> body.putAll(member(name, value)));
+        if (verb == Verb.CLAIM && members.get("request") != null) {
+            Collection<?> pointers = body.get("fields") instanceof Map<?, ?> fields ? fields.values() : List.of("");
+            new RequestTypes(members.get("request"), body.get("request")).digest(pointers.stream().map(String::valueOf).toList())
+                    .ifPresent(digest -> body.putIfAbsent("types", digest));
+        }
         RevisionMembers.checkExpect(body);
         return Replies.orThrow(core.send(address(operation, key).call(verb.name().toLowerCase(Locale.ROOT), body)));
     }

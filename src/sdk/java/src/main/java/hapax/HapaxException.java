@@ -1,5 +1,7 @@
 package hapax;
 
+import hapax.internal.Replies;
+
 /** A call that did not go through. Each subclass is a case that callers handle differently; this class is any other refusal. */
 public class HapaxException extends RuntimeException {
     private static final long serialVersionUID = 1;
@@ -7,7 +9,7 @@ public class HapaxException extends RuntimeException {
     private final Reply reply;
 
     public HapaxException(Reply reply, Throwable cause) {
-        this(reply.toString(), reply, cause);
+        this(Replies.explain(reply), reply, cause);
     }
 
     HapaxException(String message, Reply reply, Throwable cause) {

@@ -11,13 +11,18 @@ import hapax.internal.Failures;
 import hapax.internal.Json;
 import hapax.internal.Lazy;
 import hapax.internal.Log;
+import hapax.internal.Progress;
+import hapax.internal.QueuedAt;
+import hapax.internal.RequestTypes;
 import hapax.internal.Resolver;
 import hapax.internal.RevisionMembers;
 import hapax.internal.Supervisor;
 import java.lang.reflect.Type;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Collection;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
@@ -29,10 +34,11 @@ public final class Once<T> {
     private final Core core;
     private final Type type;
     private final Map<String, Object> claim;
+    private final RequestTypes types;
     private Address address;
     private long waitMs = 30_000;
     private boolean marks = true;
-    private boolean isStrict;
+    private Collection<String> pointers = List.of("");
     private Long retentionMs;
     private Predicate<Exception> rejected = exception -> false;
     private Predicate<Exception> retryable = exception -> false;
@@ -43,11 +49,15 @@ public final class Once<T> {
     Once(Core core, Address address, Object request, Type type) {
         Check.that(!Lazy.includes(Decoder.erase(type)),
                 type.getTypeName() + " cannot be a result: join or collect it in the work, or use executeAsync");
+        Check.that(request != null, "the request is null, so every request with this key would count as the same: "
+                + "pass what defines it, or Optional.empty() if nothing does");
         core.codec().check(type);
+
         this.core = core;
         this.address = address;
         this.type = type;
         claim = new HashMap<>(core.request(request));
+        types = new RequestTypes(request, claim.get("request"));
     }
 
     /** How long to wait while another caller runs it. Default: 30 seconds. */
@@ -95,12 +105,10 @@ public final class Once<T> {
         return this;
     }
 
-    /**
-     * With true, an exception that comes out of a future neither releases the key nor is a final refusal, since it does not show
-     * how other futures ended. That holds for the lookup of {@link #recover} too. Default: false.
-     */
+    /** Does nothing with true, and refuses false: the exception of a future always leaves doubt. */
     public Once<T> strict(boolean distrustsFutures) {
-        isStrict = distrustsFutures;
+        Check.that(distrustsFutures, "strict(false) would let one future vouch for the others: remove it. "
+                + "If no step had an effect, catch the future's exception and throw NothingHappenedException in the work");
         return this;
     }
 
@@ -157,10 +165,23 @@ public final class Once<T> {
         return with("first_sent_from", "key");
     }
 
+    /**
+     * When a broker got the message that asks for this work. If that is longer ago than the cluster remembers, and the key has no
+     * record, the key is in doubt. In a listener of the Spring Boot starter, it defaults to the time of the message.
+     */
+    public Once<T> queuedAt(Instant time) {
+        return with("queued_at_ms", time.toEpochMilli());
+    }
+
     /** Compares only these parts of the request: names, each with a JSON pointer. */
     public Once<T> fields(Map<String, String> pointers) {
-        pointers.values().forEach(pointer -> Log.warningUnlessSeen(Json.has(claim.get("request"), pointer),
-                "fields of " + address.operation() + " names " + pointer + ", which no request has had yet: check its spelling"));
+        for (String pointer : pointers.values()) {
+            String what = "fields of " + address.operation() + " names " + pointer;
+            Check.that(!types.canNeverHave(pointer), what + ", which the request's class does not have: check its spelling");
+            Log.warningUnlessSeen(Json.has(claim.get("request"), pointer),
+                    what + ", which no request has had yet: check its spelling");
+        }
+        this.pointers = List.copyOf(pointers.values());
         return with("fields", new TreeMap<>(pointers));
     }
 
@@ -175,7 +196,8 @@ public final class Once<T> {
     }
 
     /**
-     * Runs the work in this thread, or returns what it returned before.
+     * Runs the work in this thread, or returns what it returned before. If the work takes part in an open transaction of Spring,
+     * its result is recorded when that commits.
      *
      * @throws E what the work threw; unless that is {@code retryable} or came before the mark, the key is in doubt
      * @throws HapaxException if there is no result; its class says why
@@ -186,7 +208,7 @@ public final class Once<T> {
 
     /**
      * Like {@link #execute}, for work that returns a future. A thread of the SDK calls the work and waits for that future.
-     * Cancelling the returned future stops nothing: the outcome is still recorded.
+     * A failure of that future leaves doubt. Cancelling the returned future stops nothing: the outcome is still recorded.
      */
     public CompletableFuture<Executed<T>> executeAsync(Work<? extends CompletionStage<? extends T>, ?> work) {
         requireNonNull(work, "work");
@@ -205,10 +227,15 @@ public final class Once<T> {
     private Attempt<T> attempt() {
         core.obligations().requireOpen();
         RevisionMembers.checkExpect(claim);
-        Resolver resolver = recovery == null ? null
-                : new Resolver(core, Failures.strictly(recovery, isStrict), recoverAfterMs, retentionMs, null, type);
-        var options = new Attempt.Options(type, waitMs, marks, retentionMs, rejected, retryable, isStrict, resolver, supervisor);
-        return new Attempt<>(core, address, new HashMap<>(claim), options);
+        Progress.noteClaim();
+
+        var members = new HashMap<>(claim);
+        types.digest(pointers).ifPresent(digest -> members.put("types", digest));
+        QueuedAt.current().ifPresent(timeMs -> members.putIfAbsent("queued_at_ms", timeMs));
+
+        Resolver resolver = recovery == null ? null : new Resolver(core, recovery, recoverAfterMs, retentionMs, null, type);
+        var options = new Attempt.Options(type, waitMs, marks, retentionMs, rejected, retryable, resolver, supervisor);
+        return new Attempt<>(core, address, members, options);
     }
 
     private Once<T> with(String member, Object value) {

@@ -1,5 +1,6 @@
 package hapax;
 
+import static java.util.Objects.requireNonNullElse;
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -134,7 +135,8 @@ final class Case implements Callable<Void> {
 
     private static Once<Object> once(HapaxClient client, String key, Reply options) {
         Key encoded = options.text("key_encoding").isPresent() ? Key.of(Base64.getDecoder().decode(key)) : Key.of(key);
-        Once<Object> once = client.once(OPERATION, encoded, plain(options.members().get("request")), Object.class);
+        Object request = requireNonNullElse(plain(options.members().get("request")), Optional.empty());
+        Once<Object> once = client.once(OPERATION, encoded, request, Object.class);
         options.number("wait_ms").map(Duration::ofMillis).ifPresent(once::waitUpTo);
         options.number("lease_ms").map(Duration::ofMillis).ifPresent(once::lease);
         options.text("first_sent").map(Instant::parse).ifPresent(once::firstSent);

@@ -54,11 +54,11 @@ class ExecuteTest {
     }
 
     @Test
-    void theFailureOfAFutureIsClassified() {
+    void theFailureOfAFutureLeavesDoubt() {
         var refused = new IOException();
         var done = once().retryable(IOException.class).executeAsync(execution -> CompletableFuture.failedFuture(refused));
         assertSame(refused, assertThrows(ExecutionException.class, done::get).getCause());
-        assertEquals("ran again", retry());
+        assertThrows(InDoubtException.class, this::retry);
     }
 
     @Test

@@ -3,15 +3,20 @@ package hapax;
 import static hapax.ExecuteTest.throwing;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import hapax.harness.Environment;
 import java.net.ConnectException;
 import java.time.Duration;
 import java.util.Map;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /** One step's failure does not vouch for another step. */
@@ -49,23 +54,95 @@ class PartialFailureTest {
         assertEquals("completed", stateAfter(once(), throwing(with(new RejectException("declined"), new ConnectException()))));
     }
 
-    @Test
-    void withStrictAFutureProvesNothing() {
-        Work<Object, Exception> both = execution -> CompletableFuture.allOf(
-                CompletableFuture.failedFuture(new NothingHappenedException("no fee")), CompletableFuture.completedFuture(1)
-        ).join();
-        assertEquals("open", stateAfter(once(), both));
-        assertEquals("in_doubt", stateAfter(once().strict(true).retryable(RuntimeException.class), both));
-        assertEquals("open", stateAfter(once().strict(true), throwing(new ConnectException())));
+    private static void refuseFee() {
+        throw new NothingHappenedException("no fee");
+    }
+
+    /** The charges after a call and its retry. */
+    private int chargesOf(Consumer<Runnable> feeAndCharge) {
+        var charges = new AtomicInteger();
+        Once<Object> once = once();
+        for (int i = 0; i < 2; i++) {
+            assertThrows(RuntimeException.class, () -> once.execute(execution -> {
+                feeAndCharge.accept(charges::incrementAndGet);
+                return 1;
+            }));
+        }
+        return charges.get();
+    }
+
+    private static void joinBoth(Runnable charge) {
+        var fee = CompletableFuture.runAsync(PartialFailureTest::refuseFee);
+        CompletableFuture.allOf(fee, CompletableFuture.runAsync(charge)).join();
     }
 
     @Test
-    void norDoesOnePartOfALookup() {
+    void aFutureProvesNothing() {
+        assertEquals(1, chargesOf(PartialFailureTest::joinBoth));
+    }
+
+    @Test
+    void norDoesAStepOfAParallelStream() {
+        assertEquals(1, chargesOf(charge -> {
+            var charged = new CompletableFuture<Void>();
+            Runnable fee = () -> {
+                charged.join();
+                refuseFee();
+            };
+            Runnable step = () -> {
+                charge.run();
+                charged.complete(null);
+            };
+            Stream.of(step, fee).parallel().forEach(Runnable::run);
+        }));
+    }
+
+    @Test
+    void theWorkItselfCanPassAVerdictOn() {
+        assertEquals("open", stateAfter(once(), execution -> {
+            try {
+                return CompletableFuture.runAsync(PartialFailureTest::refuseFee).join();
+            } catch (CompletionException e) {
+                throw (NothingHappenedException) e.getCause();
+            }
+        }));
+    }
+
+    @Test
+    void workThatRunsWithinAParallelStreamStillHasItsOwnWord() {
+        Stream.of("a", "b").parallel().forEach(name -> assertThrows(TryAgainException.class,
+                () -> client.once("op", name, 1, Object.class).execute(throwingItself())));
+    }
+
+    private static Work<Object, RuntimeException> throwingItself() {
+        return execution -> {
+            throw new NothingHappenedException("no fee");
+        };
+    }
+
+    @Test
+    void reconcileTakesNoVerdictFromAFuture() {
+        assertEquals("in_doubt", stateAfter(once(), throwing(new TimeoutException())));
+        Reconciled counts = client.reconcile("op", Duration.ZERO, doubt -> {
+            joinBoth(() -> {});
+            return Optional.empty();
+        });
+        assertEquals(new Reconciled(0, 0, 0, 0, 0, 1), counts);
+    }
+
+    @Test
+    void strictCanOnlyBeTrue() {
+        assertEquals("open", stateAfter(once().strict(true), throwing(new ConnectException())));
+        assertTrue(assertThrows(IllegalArgumentException.class, () -> once().strict(false)).getMessage().contains("remove it"));
+    }
+
+    @Test
+    void onePartOfALookupProvesNothing() {
         var nothing = new NothingHappenedException("no fee");
         for (Exception thrown : new Exception[] {
             new CompletionException(nothing), with(new NothingHappenedException("no fee"), new TimeoutException()),
         }) {
-            Once<Object> once = once().strict(true).recover(Duration.ZERO, doubt -> {
+            Once<Object> once = once().recover(Duration.ZERO, doubt -> {
                 throw thrown;
             });
             assertEquals("in_doubt", stateAfter(once, throwing(new TimeoutException())));

@@ -57,7 +57,7 @@ class SpringTypesTest {
     @Test
     void jackson3KeepsTheRules() throws IOException {
         Codec codec = CODECS.get(1);
-        assertEquals(new Renamed(7, 0), codec.decode("{\"number\":7}", Renamed.class));
+        assertThrows(IllegalArgumentException.class, () -> codec.decode("{\"number\":7}", Renamed.class));
         assertThrows(IllegalArgumentException.class, () -> codec.decode("{\"id\":7}", Renamed.class));
 
         var receipt = new Receipt();

@@ -16,16 +16,16 @@ import java.io.IOException;
 import java.sql.Timestamp;
 import java.time.Duration;
 import java.time.ZoneId;
-import java.util.ArrayList;
 import java.util.Date;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.UUID;
 import org.junit.jupiter.api.Test;
 
-/** Types that change between a call and its retry, that cannot be read back, or that look alike. */
+/** Types that change between a call and its retry, or that cannot be read back. */
 class TypesTest {
     private final HapaxClient standard = Environment.client().build();
     private final HapaxClient lenient = Environment.client().codec(new JacksonCodec(new ObjectMapper()
@@ -38,7 +38,14 @@ class TypesTest {
 
     record Aliased(String id, @JsonAlias("amount") Long total) {}
 
-    record Added(String id, Long amount, String note, int fee) {}
+    record Added(String id, Long amount, String note, Integer fee) {}
+
+    record WithFee(String id, Long amount, int fee) {}
+
+    record WithFlag(String id, Long amount, boolean isPaid) {}
+
+    @JsonInclude(JsonInclude.Include.NON_DEFAULT)
+    record Sparse(String id, long amount) {}
 
     record Removed(String id) {}
 
@@ -59,10 +66,34 @@ class TypesTest {
         for (HapaxClient client : List.of(standard, lenient)) {
             client.once("op", "k", 1, new TypeRef<List<Receipt>>() {}).execute(execution -> List.of(new Receipt("ch_1", 12L)));
             assertThrows(SpentException.class, () -> replay(client, new TypeRef<List<Renamed>>() {}));
-            assertEquals(List.of(new Added("ch_1", 12L, null, 0)), replay(client, new TypeRef<List<Added>>() {}));
+            assertEquals(List.of(new Added("ch_1", 12L, null, null)), replay(client, new TypeRef<List<Added>>() {}));
             assertEquals(List.of(new Removed("ch_1")), replay(client, new TypeRef<List<Removed>>() {}));
         }
         assertEquals(List.of(new Aliased("ch_1", 12L)), replay(lenient, new TypeRef<List<Aliased>>() {}));
+    }
+
+    @Test
+    void anAddedNumberOrBooleanIsNotReplayedAsZero() {
+        for (HapaxClient client : List.of(standard, lenient)) {
+            client.once("op", "k", 1, new TypeRef<List<Receipt>>() {}).execute(execution -> List.of(new Receipt("ch_1", 12L)));
+            assertThrows(SpentException.class, () -> replay(client, new TypeRef<List<WithFee>>() {}));
+            assertThrows(SpentException.class, () -> replay(client, new TypeRef<List<WithFlag>>() {}));
+        }
+    }
+
+    @Test
+    void aTypeThatOmitsItsZerosIsReplayed() {
+        lenient.once("op", "k", 1, Sparse.class).execute(execution -> new Sparse("ch_1", 0));
+        assertEquals(new Sparse("ch_1", 0), replay(lenient, new TypeRef<Sparse>() {}));
+    }
+
+    @Test
+    void withoutADeclaredTypeTheFirstCallerGetsWhatARetryGets() {
+        var type = new TypeRef<Map<String, Object>>() {};
+        for (HapaxClient client : List.of(standard, lenient)) {
+            var result = Map.<String, Object>of("id", UUID.randomUUID(), "count", 1, "receipt", new Receipt("ch_1", 12L));
+            assertEquals(client.once("op", "k", 1, type).execute(execution -> result).value(), replay(client, type));
+        }
     }
 
     @Test
@@ -107,25 +138,6 @@ class TypesTest {
                 'a', 'b', OptionalLong.of(0), OptionalLong.empty(), Map.of('a', 1), Map.of('b', 1));
         for (int i = 0; i < pairs.size(); i += 2) {
             assertNotEquals(Codec.standard().encodeRequest(pairs.get(i)), Codec.standard().encodeRequest(pairs.get(i + 1)));
-        }
-    }
-
-    private static final class Basket extends ArrayList<String> {
-        private static final long serialVersionUID = 1;
-
-        String iban = "DE1";
-    }
-
-    @Test
-    void whatARequestDoesNotCompareIsLoggedOnce() throws Exception {
-        record Order(Object operation, List<Receipt> parts) {}
-        try (var logs = new Logs()) {
-            for (int i = 0; i < 2; i++) {
-                standard.once("op", "k", new Basket(), Long.class);
-                standard.once("op", "k", new Order(new Removed("a"), List.of(new Receipt("a", 1L))), Long.class)
-                        .fields(Map.of("right", "/parts/0/amount", "wrong", "/ammount"));
-            }
-            assertEquals(List.of(2L, 1L), List.of(logs.count("can count as the same"), logs.count("check its spelling")));
         }
     }
 }

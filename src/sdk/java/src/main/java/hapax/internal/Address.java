@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import hapax.Key;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Objects;
 import java.util.regex.Pattern;
 
 /**
@@ -15,6 +16,7 @@ import java.util.regex.Pattern;
  */
 public record Address(String tenant, String operation, Key key, String traceparent) {
     private static final long WAIT_MAX_MS = 60_000;
+    private static final Pattern CALLER_HASH = Pattern.compile("[0-9a-f]{64}");
     private static final Pattern TRACEPARENT =
             Pattern.compile("(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}");
 
@@ -24,6 +26,10 @@ public record Address(String tenant, String operation, Key key, String tracepare
 
     public static String validTrace(String text) {
         return text != null && TRACEPARENT.matcher(text).matches() ? text : null;
+    }
+
+    public boolean isSameRecord(Address other) {
+        return tenant.equals(other.tenant) && operation.equals(other.operation) && Objects.equals(key, other.key);
     }
 
     public Address withKey(Key found) {
@@ -41,9 +47,10 @@ public record Address(String tenant, String operation, Key key, String tracepare
         return new Call("/v1/" + verb, Json.write(body).getBytes(UTF_8), traceparent, holdMs);
     }
 
-    /** For the log. The key is quoted, since a client chose it. */
+    /** For the log. The key is quoted, since a client chose it. A caller's hash is hidden: it may be of a password. */
     @Override
     public String toString() {
-        return operation + (key == null ? "" : " " + Json.write(key.toString())) + " of " + tenant;
+        String owner = CALLER_HASH.matcher(tenant).replaceAll("~hash");
+        return operation + (key == null ? "" : " " + Json.write(key.toString())) + " of " + owner;
     }
 }

@@ -6,17 +6,8 @@ package hapax.internal;
  * @param body null for a GET
  * @param traceparent null without a trace
  * @param holdMs how long a node may hold the call while another caller runs
- * @param needsMarks whether the error {@code version} is an answer, since the call has no use for a later upgrade
  */
-public record Call(String path, byte[] body, String traceparent, long holdMs, boolean needsMarks) {
-    public Call(String path, byte[] body, String traceparent, long holdMs) {
-        this(path, body, traceparent, holdMs, false);
-    }
-
-    Call needingMarks() {
-        return new Call(path, body, traceparent, holdMs, true);
-    }
-
+public record Call(String path, byte[] body, String traceparent, long holdMs) {
     boolean isOfMiddleware() {
         return path.startsWith("/v1/http/");
     }

@@ -4,7 +4,6 @@ import hapax.HapaxException;
 import hapax.Reply;
 import java.util.HashMap;
 import java.util.Map;
-import java.util.Set;
 import java.util.UUID;
 
 /**
@@ -42,20 +41,16 @@ public final class Claim implements AutoCloseable {
         this.verb = verb;
         this.members = new HashMap<>(members);
         this.members.put("nonce", nonce);
+        this.members.put("mark", false); // Its holder marks later, or can resume. A claim that says nothing lapses into doubt.
     }
 
     /** Claims the key, and waits for another caller until {@code waitUntil}. With the mark, a grant need not be marked. */
     public Reply send(boolean withMark, long waitUntil) {
-        boolean isOfMiddleware = verb.equals(OF_MIDDLEWARE);
-        boolean mayAsk = core.marks().mayAsk() && (!isOfMiddleware || core.marks().areTakenFromMiddleware());
-        Reply reply = withMark && mayAsk ? markOrWait(waitUntil) : sendPlain(waitUntil, core.timeoutMs());
+        Reply reply = withMark && core.marks().mayAsk() ? markOrWait(waitUntil) : sendPlain(waitUntil, core.timeoutMs());
         if (reply.is("in_doubt") && freesOwnGrant()) {
             return Replies.local("ended", "the lease ended before its grant arrived, and the key is free again");
         }
         isGranted = reply.is("granted");
-        if (isGranted && isOfMiddleware) {
-            core.marks().noteMiddlewareGrant(reply);
-        }
         return reply;
     }
 
@@ -70,9 +65,9 @@ public final class Claim implements AutoCloseable {
 
     private Call release() {
         if (verb.equals(OF_MIDDLEWARE)) {
-            return address.call("http/release", members).needingMarks(); // The node finds the key again.
+            return address.call("http/release", members); // The node finds the key again.
         }
-        return address.call("release", Map.of("nonce", nonce)).needingMarks();
+        return address.call("release", Map.of("nonce", nonce));
     }
 
     /** When the call that gave the last reply was first sent. */
@@ -86,10 +81,10 @@ public final class Claim implements AutoCloseable {
         var marking = new HashMap<>(members);
         marking.putAll(Map.of("mark", true, "not_after_ms", notAfterMs, "wait_ms", 0));
         core.marks().unreleased().add(this, address);
-        Reply reply = core.cluster().send(address.call(verb, marking).needingMarks(), core.timeoutMs(), markingSends);
+        Reply reply = core.cluster().send(address.call(verb, marking), core.timeoutMs(), markingSends);
 
         long timeoutMs = core.timeoutMs();
-        if (isMarkRefused(reply)) {
+        if (reply.is("too_late") && reply.flag("definite")) { // This machine's clock is behind.
             core.marks().refused();
             timeoutMs -= Clock.now() - sentAt;
         } else if (!reply.is("in_flight") || waitUntil <= sentAt) {
@@ -99,12 +94,6 @@ public final class Claim implements AutoCloseable {
             core.marks().unreleased().remove(this);
         }
         return sendPlain(waitUntil, timeoutMs);
-    }
-
-    /** Whether a plain claim may succeed instead: the cluster is older, or this machine's clock is behind. */
-    private static boolean isMarkRefused(Reply reply) {
-        boolean isUnknown = reply.is("invalid") && Set.of("mark", "not_after_ms").contains(reply.text("field").orElse(""));
-        return reply.flag("definite") && (isUnknown || reply.is("version") || reply.is("too_late"));
     }
 
     private Reply sendPlain(long waitUntil, long firstTimeoutMs) {

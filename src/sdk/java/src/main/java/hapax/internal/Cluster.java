@@ -10,6 +10,7 @@ import java.net.http.HttpTimeoutException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -137,15 +138,14 @@ public final class Cluster {
                 Answered answered = mayShare ? batches.get(index).send(call, tryMs) : batches.get(index).sendAlone(call, tryMs);
                 Reply reply = answered.reply();
                 sends.got(reply);
-                boolean isOutdated = call.isOfMiddleware() && reply.is("not_found");
-                if (isOutdated ? rounds.areOthersOutdated() : !isTransient(call, answered.status(), reply)) {
+                if (!isTransient(answered.status(), reply)) {
                     rounds.answered();
                     hints.answered(index, answered.leader());
                     return reply;
                 }
                 isOutage &= reply.is("unavailable") || reply.is("deadline");
                 why = node.getAuthority() + ": " + reply;
-                rounds.failed(isOutdated ? Rounds.Failure.OUTDATED : Rounds.Failure.BUSY);
+                rounds.failed(Rounds.Failure.BUSY);
             } catch (HttpTimeoutException e) {
                 sends.failed(e);
                 if (isOutage) { // A later timeout or reset must not hide a mistake.
@@ -197,8 +197,8 @@ public final class Cluster {
         return String.valueOf(error.getMessage()).contains(TLS_ALERT);
     }
 
-    private static boolean isTransient(Call call, int status, Reply reply) {
-        boolean hasFallback = call.needsMarks() || call.path().equals("/v1/resolve");
-        return (status == 503 || status == 504) && !(hasFallback && reply.is("version") && reply.flag("definite"));
+    /** A gap is the cluster's answer, and lasts until a person closes it. */
+    private static boolean isTransient(int status, Reply reply) {
+        return (status == 503 || status == 504) && !reply.text("field").equals(Optional.of("gap"));
     }
 }

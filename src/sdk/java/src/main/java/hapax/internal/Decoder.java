@@ -10,6 +10,7 @@ import java.math.BigDecimal;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.Collection;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -35,6 +36,25 @@ public final class Decoder {
             return plain.isPrimitive() ? MethodType.methodType(plain).wrap().returnType() : plain;
         }
         throw new IllegalArgumentException(type + " is not a concrete type");
+    }
+
+    /** Whether a result of this type has a part that is declared as Object, and so comes back as maps, lists and scalars. */
+    public static boolean hasUntypedPart(Type type) {
+        return hasUntypedPart(type, new HashSet<>());
+    }
+
+    private static boolean hasUntypedPart(Type type, Set<Type> seen) {
+        if (!(type instanceof Class || type instanceof ParameterizedType) || !seen.add(type) || seen.size() > TYPES_MAX) {
+            return false;
+        }
+        Class<?> raw = erase(type);
+        if (CONTAINERS.contains(raw) || raw == Map.class) {
+            return hasUntypedPart(Types.argument(type, raw == Map.class ? 1 : 0), seen);
+        } else if (raw.isRecord()) {
+            return Stream.of(raw.getRecordComponents())
+                    .anyMatch(it -> hasUntypedPart(Types.within(type, it.getGenericType()), seen));
+        }
+        return raw.isArray() ? hasUntypedPart(raw.getComponentType(), seen) : raw == Object.class;
     }
 
     static void check(Type type, Set<Type> seen) {
@@ -123,9 +143,13 @@ public final class Decoder {
         Check.that(!isLost || members.keySet().containsAll(names), "a component of " + type.getName() + " was renamed");
 
         List<RecordComponent> components = List.of(type.getRecordComponents());
-        Object[] arguments = components.stream().map(it -> !members.containsKey(it.getName()) && it.getType().isPrimitive()
-                ? Array.get(Array.newInstance(it.getType(), 1), 0)
-                : value(members.get(it.getName()), Types.within(declared, it.getGenericType()))).toArray();
+        for (RecordComponent component : components) {
+            Check.that(!component.getType().isPrimitive() || members.get(component.getName()) != null,
+                    "the stored result lacks " + component.getName() + " of " + type.getName() + ": make it nullable");
+        }
+
+        Object[] arguments = components.stream()
+                .map(it -> value(members.get(it.getName()), Types.within(declared, it.getGenericType()))).toArray();
         try {
             Class<?>[] parameters = components.stream().map(RecordComponent::getType).toArray(Class<?>[]::new);
             Constructor<?> canonical = type.getDeclaredConstructor(parameters);

@@ -50,10 +50,6 @@ public final class Encoder {
     private Object tree(Object given, Type declared, int depth) {
         Check.that(depth <= Json.DEPTH_MAX, "the value contains itself, or is nested too deeply");
         Object value = substitute.apply(given);
-        if (isRequest && (value instanceof Map || value instanceof Collection)) {
-            Lookalikes.checkContainer(value.getClass());
-        }
-
         if (value == null || value instanceof Boolean) {
             return value;
         } else if (Scalars.includes(value.getClass())) {
@@ -136,14 +132,10 @@ public final class Encoder {
                     Check.that(!Modifier.isTransient(field.getModifiers()) && !fields.containsKey(field.getName()),
                             noForm + ": its field " + field.getName() + " is transient or hidden");
                     fields.put(field.getName(), read(field, value));
-                    if (isRequest) {
-                        Lookalikes.checkField(field, fields.get(field.getName()));
-                    }
                 }
             }
         }
         if (isRequest && isTagged(type)) {
-            Lookalikes.checkTag(type);
             fields.put(Types.TAG, type.getSimpleName());
         }
         return fields;

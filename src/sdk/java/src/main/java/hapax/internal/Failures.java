@@ -1,6 +1,5 @@
 package hapax.internal;
 
-import hapax.Recovery;
 import java.util.ArrayDeque;
 import java.util.Collections;
 import java.util.IdentityHashMap;
@@ -10,9 +9,15 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /** Classifies what the application throws. */
 public final class Failures {
+    private static final Pattern CALLER_OF_WORK = Pattern.compile("hapax\\.(Attempt|internal\\.Resolver|servlet\\.Exchange)\\.");
+    private static final Pattern PARALLEL_STEP = Pattern.compile("java\\.util\\.concurrent\\."
+            + "((CountedCompleter|Recursive\\w+|ForkJoinTask\\$\\w+)\\.exec|ForkJoinTask\\.get\\w*Exception)");
+
     private Failures() {}
 
     /** Removes the wrappers of futures. Other causes do not count: code that wraps an exception may have had an effect. */
@@ -32,10 +37,9 @@ public final class Failures {
 
     /**
      * Whether an exception may decide for the whole work. One step cannot vouch for another, so all that it and its wrappers have
-     * suppressed must be of the same kind. With {@code isStrict}, a future's never may: it hides how the other futures ended.
+     * suppressed must be of the same kind. That of a future or a parallel stream never may: it hides how the other steps ended.
      */
-    public static boolean speaksForAll(Throwable thrown, UnaryOperator<Throwable> unwrapOnce, Predicate<Throwable> isOfKind,
-            boolean isStrict) {
+    public static boolean speaksForAll(Throwable thrown, UnaryOperator<Throwable> unwrapOnce, Predicate<Throwable> isOfKind) {
         Set<Throwable> seen = Collections.newSetFromMap(new IdentityHashMap<>());
         var pending = new ArrayDeque<>(List.of(thrown));
         while (!pending.isEmpty()) {
@@ -44,7 +48,7 @@ public final class Failures {
                 continue;
             }
             Throwable inner = unwrapOnce.apply(next);
-            if ((isStrict && isOfFuture(next)) || (inner == next && !isOfKind.test(next))) {
+            if (isOfFuture(next) || isOfParallelStep(next) || (inner == next && !isOfKind.test(next))) {
                 return false;
             }
             pending.add(inner);
@@ -53,15 +57,11 @@ public final class Failures {
         return true;
     }
 
-    /** With {@code isStrict}, a lookup whose futures give no verdict. */
-    public static <T> Recovery<T> strictly(Recovery<T> lookup, boolean isStrict) {
-        return !isStrict ? lookup : doubt -> {
-            try {
-                return lookup.lookUp(doubt);
-            } catch (CompletionException | ExecutionException e) {
-                throw new IllegalStateException("a future of the lookup failed", e);
-            }
-        };
+    /** Parallel streams and fork-join tasks add no wrapper. Only the frames above the SDK's belong to the work. */
+    private static boolean isOfParallelStep(Throwable thrown) {
+        return Stream.of(thrown.getStackTrace()).map(frame -> frame.getClassName() + "." + frame.getMethodName())
+                .takeWhile(frame -> !CALLER_OF_WORK.matcher(frame).lookingAt())
+                .anyMatch(frame -> PARALLEL_STEP.matcher(frame).matches());
     }
 
     /** Reactor adds these to every failure, to show where it came from. */

@@ -2,7 +2,6 @@ package hapax.internal;
 
 import hapax.Reply;
 import hapax.UnavailableException;
-import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -14,9 +13,6 @@ final class GiveUp {
     private static final long CALL_TIMEOUT_MIN_MS = 10_000; // The client's timeout may be what was too short for the claim.
     private static final long INTERVAL_MIN_MS = 100;
     private static final long INTERVAL_MAX_MS = 10_000;
-    /** During an upgrade, one node may not know the call although another has granted the mark. */
-    private static final Set<String> TRANSIENT = Set.of("quota", "version", "not_found");
-
     private final Core core;
     private final Address address;
     private final Call release;
@@ -63,7 +59,7 @@ final class GiveUp {
             }
         } else if (reply.is("ignored")) { // The request has no key.
             finish();
-        } else if (reply.flag("definite") && !TRANSIENT.contains(reply.name())) {
+        } else if (reply.flag("definite") && !reply.is("quota")) {
             fail(reply.toString());
         } else {
             backOff();

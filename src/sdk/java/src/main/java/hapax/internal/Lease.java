@@ -261,6 +261,12 @@ public final class Lease implements Execution {
         }
     }
 
+    /** Leaves the key in doubt, also without the mark. */
+    public void leaveInDoubt(String reason) {
+        mark.set(Mark.SET);
+        abandon(reason);
+    }
+
     private static Ending releasing(String reason, boolean isUnknown) {
         return Ending.of(Map.of("reason", Text.clip(reason, REASON_BYTES_MAX), "unknown", isUnknown));
     }

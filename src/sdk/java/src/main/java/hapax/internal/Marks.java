@@ -1,6 +1,5 @@
 package hapax.internal;
 
-import hapax.Reply;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.atomic.AtomicInteger;
 
@@ -16,19 +15,9 @@ public final class Marks {
     private final AtomicInteger givingUp = new AtomicInteger();
     private final ScheduledExecutorService threads = Background.pool(THREADS_MAX);
     private volatile long refusedUntil = Long.MIN_VALUE;
-    private volatile boolean areTakenFromMiddleware;
 
     boolean mayAsk() {
         return Clock.now() >= refusedUntil && givingUp.get() < GIVING_UP_MAX;
-    }
-
-    /** Whether the node of the last grant to a filter takes the mark in such a claim. */
-    boolean areTakenFromMiddleware() {
-        return areTakenFromMiddleware;
-    }
-
-    void noteMiddlewareGrant(Reply grant) {
-        areTakenFromMiddleware = grant.flag("takes_mark");
     }
 
     void refused() {

@@ -6,6 +6,8 @@ import java.util.concurrent.atomic.AtomicReference;
 public final class Progress {
     public static final String ATTRIBUTE = Progress.class.getName();
 
+    private static final ThreadLocal<Progress> CURRENT = new ThreadLocal<>();
+
     /** A handler only moves forwards. */
     public enum Stage {
         /** No framework reports. */
@@ -21,6 +23,27 @@ public final class Progress {
     private final AtomicReference<Stage> stage = new AtomicReference<>(Stage.UNKNOWN);
     private volatile boolean mayHaveCommitted;
     private volatile boolean lacksCommit;
+    private volatile boolean hasClaimed;
+
+    /** Makes this the request of the thread, and returns the step that undoes that. */
+    public Runnable enterThread() {
+        Progress outer = CURRENT.get();
+        CURRENT.set(this);
+        return outer == null ? CURRENT::remove : () -> CURRENT.set(outer);
+    }
+
+    /** Called before each claim of the application. */
+    public static void noteClaim() {
+        Progress current = CURRENT.get();
+        if (current != null) {
+            current.hasClaimed = true;
+        }
+    }
+
+    /** Whether the handler has claimed a key of its own, so that its work has begun. */
+    public boolean hasClaimed() {
+        return hasClaimed;
+    }
 
     public void reach(Stage next) {
         stage.updateAndGet(last -> last.compareTo(next) < 0 ? next : last);

@@ -22,7 +22,20 @@ public final class Replies {
     private static final Set<String> SUCCESSES = Set.of("granted", "replayed", "renewed", "completed", "already_completed",
             "released", "resolved", "forgotten", "ignored", "state", "page");
 
+    /** The members of a call that nodes before 0.4.0 refuse. */
+    private static final Set<String> NEW_MEMBERS = Set.of("types", "queued_at_ms", "route.secret");
+
     private Replies() {}
+
+    /** The reply, and what to do about it if only the SDK can know. */
+    public static String explain(Reply reply) {
+        if (reply.is("mismatch") && reply.list("fields").contains(RequestTypes.FIELD)) {
+            return reply + ": the request has the same JSON, but another class or enum, or another field of a collection";
+        } else if (reply.is("invalid") && reply.text("field").filter(NEW_MEMBERS::contains).isPresent()) {
+            return reply + ": nodes before 0.4.0 do not know " + reply.text("field").orElseThrow() + ", so upgrade the nodes first";
+        }
+        return reply.toString();
+    }
 
     /** A refusal that no node gave. */
     public static Reply local(String name, String detail) {
@@ -53,7 +66,7 @@ public final class Replies {
             case "revision_conflict" -> new RevisionConflictException(reply);
             case "spent", "too_old" -> new SpentException(reply, null);
             case "fenced" -> new LostLeaseException(reply, null, null);
-            case "ended" -> new UnavailableException(reply, false, null);
+            case "ended", "unavailable" -> new UnavailableException(reply, false, null);
             default -> new HapaxException(reply, null);
         };
     }

@@ -82,7 +82,7 @@ public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long reten
             found = recovery.lookUp(doubt);
         } catch (Exception e) {
             Throwable cause = Failures.unwrap(e);
-            if (!Failures.speaksForAll(e, Failures::unwrapOnce, Resolver::isVerdict, false)) {
+            if (!Failures.speaksForAll(e, Failures::unwrapOnce, Resolver::isVerdict)) {
                 throw e;
             } else if (cause instanceof NothingHappenedException) {
                 return new Decision(Verdict.RELEASED, "resolve", Ending.of(Map.of()));
@@ -114,7 +114,7 @@ public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long reten
     private Decision completion(Address address, String outcome, Object value) {
         if (value instanceof Answer answer) {
             var http = HttpForm.response(answer.status(), answer.headers(), answer.body());
-            Ending ending = new HttpEnding(Map.of("http", http, "route", requireNonNullElse(route, Map.of())));
+            Ending ending = Ending.of(Map.of("http", http, "route", requireNonNullElse(route, Map.of())));
             return new Decision(Verdict.COMPLETED, "http/resolve", ending);
         }
         Check.that(route == null, "a filter can replay only an Answer: return one with a 4xx status to reject");
@@ -126,11 +126,7 @@ public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long reten
     private Reply release(Address address, Reply doubt, Map<String, Object> members) {
         var conditional = new HashMap<>(members);
         conditional.put("since_ms", doubt.number("since_ms").orElseThrow());
-        Reply reply = core.send(address.call("resolve", conditional));
-
-        // Nodes of 0.2.0 compare only the token.
-        boolean isOlder = reply.is("version") || (reply.is("invalid") && reply.text("field").orElse("").equals("since_ms"));
-        return isOlder ? core.send(address.call("resolve", members)) : reply;
+        return core.send(address.call("resolve", conditional));
     }
 
     private Verdict send(Address address, Reply doubt, Decision decision, String reason) {
@@ -149,6 +145,7 @@ public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long reten
         } catch (UnavailableException e) {
             reply = e.reply();
         }
+        HttpForm.logWarnings(reply);
         return switch (reply.name()) {
             case "resolved" -> decision.verdict;
             case "changed", "not_in_doubt", "conflict", "fenced" -> Verdict.CHANGED;

@@ -1,6 +1,5 @@
 package hapax.internal;
 
-import java.util.Collections;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -10,7 +9,7 @@ import java.util.concurrent.atomic.AtomicInteger;
  * that failed. They share only the node to begin with.
  */
 final class Rounds {
-    enum Failure { BUSY, BROKEN, SILENT, OUTDATED }
+    enum Failure { BUSY, BROKEN, SILENT }
 
     private final AtomicInteger preferred;
     private final int count;
@@ -30,10 +29,6 @@ final class Rounds {
 
     boolean isFirst() {
         return isFirst;
-    }
-
-    boolean areOthersOutdated() {
-        return Collections.frequency(tried.values(), Failure.OUTDATED) == count - 1;
     }
 
     void answered() {

@@ -1,31 +1,54 @@
 package hapax.internal;
 
-import java.lang.reflect.Method;
+import java.util.Optional;
+import java.util.stream.Stream;
 
-/** Notices a transaction of Spring around a claim: it can roll back after the success is recorded. Spring is known by name only. */
-public final class Transactions {
-    private static final Method IS_OPEN = find();
+/** The transactions that a framework has open around work. Only Spring's are known, and only if it is on the class path. */
+public abstract class Transactions {
+    private static final Transactions OF_SPRING = find();
 
-    private Transactions() {}
-
-    /** {@code what} is about to claim a key in this thread. */
-    public static void warnIfOpen(String what, String remedy) {
-        try {
-            if (IS_OPEN != null && (Boolean) IS_OPEN.invoke(null)) {
-                Log.warningOnce(what + " runs inside an open transaction, so work that is rolled back is replayed as a success: "
-                        + remedy);
-            }
-        } catch (ReflectiveOperationException e) {
-            Log.warningOnce("an open transaction cannot be noticed: " + e);
-        }
+    /** Gets the end of a transaction. Both are true if the answer to its commit was lost. */
+    public interface Waiter {
+        void ended(boolean mayHaveCommitted, boolean lacksCommit);
     }
 
-    private static Method find() {
+    /** A transaction that was open when some work began. It belongs to that thread. */
+    public interface Open {
+        /** Stops watching, and returns whether the work may have written or queued something in it. */
+        boolean wasUsed();
+
+        void await(Waiter waiter);
+    }
+
+    protected Transactions() {}
+
+    /** Null unless this thread has a transaction that can write. */
+    protected abstract Open watchThread();
+
+    /** Those of this thread's transaction, without any that a savepoint has undone. */
+    protected abstract Stream<Waiter> waiters();
+
+    public static Optional<Open> watch() {
+        return Optional.ofNullable(OF_SPRING).map(Transactions::watchThread);
+    }
+
+    /** The work of this key, if it has ended and waits for this thread's transaction. */
+    public static Optional<JoinedWork.Pending> pending(Address address) {
+        return Stream.ofNullable(OF_SPRING).flatMap(Transactions::waiters)
+                .flatMap(waiter -> waiter instanceof JoinedWork.Pending it ? Stream.of(it) : Stream.empty())
+                .filter(pending -> pending.address().isSameRecord(address)).findAny();
+    }
+
+    private static Transactions find() {
         try {
-            return Class.forName("org.springframework.transaction.support.TransactionSynchronizationManager")
-                    .getMethod("isActualTransactionActive");
-        } catch (ReflectiveOperationException | LinkageError withoutSpring) {
+            Class.forName("org.springframework.transaction.support.TransactionSynchronizationManager");
+        } catch (ClassNotFoundException withoutSpring) {
             return null;
+        }
+        try {
+            return (Transactions) Class.forName("hapax.internal.spring.SpringTransactions").getConstructor().newInstance();
+        } catch (ReflectiveOperationException e) {
+            throw new IllegalStateException("the SDK's classes for Spring's transactions are missing", e);
         }
     }
 }

@@ -35,7 +35,7 @@ public final class Jackson3Codec implements Codec {
     public Jackson3Codec(ObjectMapper mapper) {
         this.mapper = mapper.rebuild().addModule(new LazyValues())
                 .enable(SerializationFeature.FAIL_ON_EMPTY_BEANS).enable(DeserializationFeature.USE_BIG_DECIMAL_FOR_FLOATS)
-                .disable(DeserializationFeature.FAIL_ON_NULL_FOR_PRIMITIVES) // A result replays after a component was added.
+                .disable(DeserializationFeature.FAIL_ON_NULL_FOR_PRIMITIVES) // A type may omit its zeros.
                 .build();
         withAllProperties = this.mapper.rebuild().addModule(new AllProperties()).build();
     }
@@ -56,16 +56,17 @@ public final class Jackson3Codec implements Codec {
     public Object decode(String json, Type type) throws IOException {
         try {
             Object value = mapper.readValue(json, mapper.constructType(type));
-            Check.that(!hasRenames(json, value), "a property of " + type.getTypeName() + " was renamed");
+            Check.that(!hasChanged(json, value), "a property of " + type.getTypeName() + " was renamed, or added as a primitive");
             return value;
         } catch (JacksonException e) {
             throw new IOException(e.getMessage(), e);
         }
     }
 
-    private boolean hasRenames(String json, Object value) {
+    private boolean hasChanged(String json, Object value) {
         try {
-            return Renames.areBetween(json, withAllProperties.writeValueAsString(value));
+            return Renames.areBetween(json, withAllProperties.writeValueAsString(value))
+                    || Zeros.areInvented(json, mapper.writeValueAsString(value));
         } catch (JacksonException | IllegalArgumentException typeIsOnlyRead) {
             return false;
         }

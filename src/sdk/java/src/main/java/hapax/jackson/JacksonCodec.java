@@ -62,13 +62,14 @@ public final class JacksonCodec implements Codec {
     @Override
     public Object decode(String json, Type type) throws IOException {
         Object value = mapper.readValue(json, mapper.constructType(type));
-        Check.that(!hasRenames(json, value), "a property of " + type.getTypeName() + " was renamed");
+        Check.that(!hasChanged(json, value), "a property of " + type.getTypeName() + " was renamed, or added as a primitive");
         return value;
     }
 
-    private boolean hasRenames(String json, Object value) {
+    private boolean hasChanged(String json, Object value) {
         try {
-            return Renames.areBetween(json, withAllProperties.writeValueAsString(value));
+            return Renames.areBetween(json, withAllProperties.writeValueAsString(value))
+                    || Zeros.areInvented(json, mapper.writeValueAsString(value));
         } catch (IOException | IllegalArgumentException typeIsOnlyRead) {
             return false;
         }

@@ -11,15 +11,12 @@ import hapax.internal.Claim;
 import hapax.internal.Clock;
 import hapax.internal.Cluster;
 import hapax.internal.Core;
-import hapax.internal.Failures;
 import hapax.internal.HttpForm;
 import hapax.internal.Lease;
 import hapax.internal.Log;
-import hapax.internal.OlderNodes;
 import hapax.internal.Replies;
 import hapax.internal.Resolver;
 import hapax.internal.Text;
-import hapax.internal.Transactions;
 import jakarta.servlet.http.HttpServletRequest;
 import java.io.IOException;
 import java.util.Collections;
@@ -27,6 +24,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /** Decides whether one request runs: steps 2 to 6 of the middleware protocol. Its copy of the body ends with it. */
 final class Admission {
@@ -64,6 +62,12 @@ final class Admission {
     }
 
     Decision decide() {
+        if (Routes.isGrpc(request) && !route.checksSignatures()) { // Any sender can call its request gRPC.
+            boolean hasKey = Stream.concat(source.headers().stream(), Route.DEFAULT_KEY.headers().stream())
+                    .anyMatch(name -> request.getHeader(name) != null);
+            return hasKey ? new Respond(Refusals.UNPROTECTABLE) : new Pass(request);
+        }
+
         boolean lacksHeader = false;
         if (source instanceof KeySource.Header header) {
             lacksHeader = request.getHeader(header.name()) == null;
@@ -94,13 +98,16 @@ final class Admission {
             }
             key = Key.of(found);
         }
-        Optional<String> tenant = route.tenantOf(view());
-        if (tenant.isEmpty()) {
-            return new Respond(Refusals.NO_CALLER);
+        String tenant = route.baseTenant();
+        if (route.caller != Route.ONE_CALLER) {
+            Optional<String> caller = Callers.name(route.caller.apply(view()));
+            if (caller.isEmpty() || Callers.isUnstable(caller.get(), request)) {
+                return new Respond(caller.isEmpty() ? Refusals.NO_CALLER : Refusals.UNSTABLE_CALLER);
+            }
+            tenant = route.tenantOf(caller.get());
         }
 
-        var address = new Address(tenant.get(), route.operation, key, traceparent());
-        Transactions.warnIfOpen("IdempotencyFilter", "put it before the filter that opens the transaction");
+        var address = new Address(tenant, route.operation, key, traceparent());
         core.marks().exitHook().enter(this, address, false);
         try {
             return claim(address, claimMembers());
@@ -168,9 +175,7 @@ final class Admission {
                 }
             }
 
-            if (OlderNodes.hasRefused(reply, members)) {
-                return new Respond(Refusals.notClaimed("version"));
-            } else if (reply.is("without_key")) {
+            if (reply.is("without_key")) {
                 return new Pass(view());
             }
             boolean claimsAgain = switch (reply.name()) {
@@ -187,7 +192,7 @@ final class Admission {
     }
 
     private boolean recover(Address address, Reply reply) {
-        Recovery<Answer> recovery = Failures.strictly(doubt -> route.recovery.lookUp(view(), doubt), route.isStrict());
+        Recovery<Answer> recovery = doubt -> route.recovery.lookUp(view(), doubt);
         return new Resolver(core, recovery, route.recoverAfterMs, null, route.members(), null).recover(address, reply);
     }
 
@@ -212,7 +217,7 @@ final class Admission {
 
     private static Decision respond(Address address, Reply reply) {
         return new Respond(HttpForm.answer(reply).orElseGet(() -> {
-            Log.error("a claim for " + address + " failed: " + reply);
+            Log.error("a claim for " + address + " failed: " + Replies.explain(reply));
             return Refusals.notClaimed(reply.name());
         }));
     }

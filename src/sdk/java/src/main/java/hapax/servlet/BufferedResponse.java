@@ -32,6 +32,7 @@ final class BufferedResponse extends CommittingResponse {
     private int ownStatus;
     private boolean hasStatus;
     private boolean wasRestarted;
+    private boolean hadSuccess;
     private boolean isOfForward;
     private volatile List<Answer.Header> streamHeaders; // Null unless it is a stream.
 
@@ -49,9 +50,7 @@ final class BufferedResponse extends CommittingResponse {
         var headers = new ArrayList<>(isStream() ? streamHeaders : ownHeaders());
         outcomes().forEach(outcome -> headers.add(new Answer.Header(HttpForm.OUTCOME_HEADER, outcome)));
         boolean hasBody = !isStream() && !target.isCommitted(); // Otherwise something has written past this wrapper.
-        Map<String, Object> http = HttpForm.response(getStatus(), headers, hasBody ? body.bytes() : null);
-        http.put("elapsed_ms", body.elapsedMs());
-        return http;
+        return HttpForm.response(getStatus(), headers, hasBody ? body.bytes() : null);
     }
 
     /** Earlier filters set their headers again for each replay. */
@@ -82,6 +81,11 @@ final class BufferedResponse extends CommittingResponse {
     /** Whether a body had begun, and something then tried to drop it or to give it another status, as an error handler does. */
     boolean wasRestarted() {
         return wasRestarted;
+    }
+
+    /** Whether an error has taken the place of a success that had its status and a body. */
+    boolean replacesSuccess() {
+        return hadSuccess && getStatus() >= 400;
     }
 
     boolean isUntouched() {
@@ -191,8 +195,9 @@ final class BufferedResponse extends CommittingResponse {
 
     @Override
     public void setStatus(int status) {
-        hasStatus = true;
         wasRestarted |= body.hasBegun() && status != getStatus();
+        hadSuccess |= wasRestarted && hasStatus && getStatus() < 400;
+        hasStatus = true;
         if (!isCommitted()) {
             super.setStatus(status);
             ownStatus = getStatus();

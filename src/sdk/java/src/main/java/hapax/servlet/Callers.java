@@ -1,11 +1,15 @@
 package hapax.servlet;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import hapax.internal.Check;
+import hapax.internal.Json;
 import hapax.internal.Lazy;
 import hapax.internal.Log;
 import jakarta.servlet.http.HttpServletRequest;
 import java.math.BigInteger;
 import java.security.Principal;
+import java.util.Base64;
 import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
@@ -25,34 +29,47 @@ final class Callers {
     private static final Pattern LIKE_A_HASH = Pattern.compile("(?=.*[0-9]).{6,8}");
     private static final Pattern LIKE_A_RECORD = Pattern.compile("[\\w.$]*+ ?[\\[({]\\w++=.*[\\])}]", Pattern.DOTALL);
 
+    private static final Pattern OUTSIDE_A_JWT = Pattern.compile("[^A-Za-z0-9._-]+");
+
     private Callers() {}
 
-    /** Empty if the request is to be refused. */
-    static Optional<String> name(Object id, HttpServletRequest request, boolean mustBeId) {
+    /** Empty if the request has no caller, and is to be refused. */
+    static Optional<String> name(Object id) {
         if (id == null) {
             return unknown();
         }
         Check.that(isId(id), "caller must return a String, a UUID or an integer, not a " + id.getClass().getName());
         String name = Check.wellFormed("the caller", id.toString());
-        if (name.isBlank() || NO_CALLERS.contains(name)) {
-            return unknown();
-        }
+        return name.isBlank() || NO_CALLERS.contains(name) ? unknown() : Optional.of(name);
+    }
 
+    /** Whether the request is to be refused, since its retry may have another name. The log has the remedy, but not the name. */
+    static boolean isUnstable(String name, HttpServletRequest request) {
         Object principal = principal(request);
-        if (HASH.matcher(name).results().anyMatch(hash -> isOfIdentity(hash, principal))) {
-            Log.errorOnce("a request is refused, since its caller holds an object's identity hash, which differs for each try: "
-                    + REMEDY);
-            return Optional.empty();
-        }
         boolean isText = principal != null && !isId(principal) && name.equals(principal.toString());
-        if (isText || LIKE_A_RECORD.matcher(name).matches()) {
-            if (mustBeId) {
-                Log.errorOnce("a request is refused, since its caller is an object's text, which may change: " + REMEDY);
-                return Optional.empty();
-            }
-            Log.warningOnce("a caller is an object's toString(), and a retry runs again if that text has changed: " + REMEDY);
+
+        String why;
+        if (HASH.matcher(name).results().anyMatch(hash -> isOfIdentity(hash, principal))) {
+            why = "holds an object's identity hash, which differs for each try";
+        } else if (isText || LIKE_A_RECORD.matcher(name).matches()) {
+            why = "is an object's toString(), which may change";
+        } else if (OUTSIDE_A_JWT.splitAsStream(name).anyMatch(Callers::isExpiringJwt)) {
+            why = "holds a JWT that expires, and a retry may bring a new one";
+        } else {
+            return false;
         }
-        return Optional.of(name);
+        Log.errorOnce("a request is refused, since its caller " + why + ": " + REMEDY);
+        return true;
+    }
+
+    private static boolean isExpiringJwt(String piece) {
+        String[] parts = piece.split("\\.", -1);
+        try {
+            return parts.length == 3
+                    && Json.object(Json.parse(new String(Base64.getUrlDecoder().decode(parts[1]), UTF_8))).containsKey("exp");
+        } catch (IllegalArgumentException noJwt) {
+            return false;
+        }
     }
 
     private static Optional<String> unknown() {

@@ -21,20 +21,25 @@ import java.util.regex.Pattern;
 final class ClaimMembers {
     private static final Pattern NOT_ASCII = Pattern.compile("[^!-~]+");
 
+    private static final List<String> SIGNATURE_HEADERS = List.of("stripe-signature", "x-hub-signature-256",
+            "x-shopify-hmac-sha256", "webhook-id", "webhook-timestamp", "webhook-signature", "svix-id", "svix-timestamp",
+            "svix-signature", "x-twilio-signature");
+
     private ClaimMembers() {}
 
     /** The member {@code http} of a claim. */
     static Map<String, Object> http(Routes.Match match, HttpServletRequest request, byte[] sent) {
         Route route = match.route();
-        byte[] body = withoutFields(request, sent, route.ignoredFields);
+        List<String> ignored = route.secret == null ? route.ignoredFields : List.of(); // A signature covers every byte.
+        byte[] body = withoutFields(request, sent, ignored);
         String query = request.getQueryString();
-        String target = request.getRequestURI() + (query == null ? "" : "?" + Forms.without(query, route.ignoredFields));
+        String target = request.getRequestURI() + (query == null ? "" : "?" + Forms.without(query, ignored));
         var http = new HashMap<String, Object>(Map.of("method", request.getMethod(),
                 "host", requireNonNullElse(request.getHeader("host"), request.getServerName()),
                 "target", NOT_ASCII.matcher(target).replaceAll(it -> URLEncoder.encode(it.group(), UTF_8).replace("+", "%20")),
                 "headers", headers(route, request), "body", ""));
 
-        boolean needsBody = route.webhook == null || route.keySource().isInBody();
+        boolean needsBody = route.webhook == null || route.secret != null || route.keySource().isInBody();
         if (needsBody && body.length > RequestBody.SENT_BYTES_MAX) {
             http.put("body_sha256", Text.sha256(withoutBoundary(request.getContentType(), body)));
         } else if (needsBody) {
@@ -55,6 +60,9 @@ final class ClaimMembers {
         names.addAll(route.fingerprintHeaders);
         route.firstSentHeader().ifPresent(names::add);
         names.addAll(route.keySource().headers());
+        if (route.secret != null) {
+            names.addAll(SIGNATURE_HEADERS);
+        }
 
         var headers = new ArrayList<List<String>>();
         names.forEach(name -> Collections.list(request.getHeaders(name)).forEach(value -> headers.add(List.of(name, value))));

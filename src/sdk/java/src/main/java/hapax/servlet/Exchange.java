@@ -1,5 +1,7 @@
 package hapax.servlet;
 
+import static java.util.Objects.requireNonNullElse;
+
 import hapax.Answer;
 import hapax.Execution;
 import hapax.Reply;
@@ -7,6 +9,7 @@ import hapax.internal.Ending;
 import hapax.internal.Lease;
 import hapax.internal.Log;
 import hapax.internal.Progress;
+import hapax.internal.Transactions;
 import jakarta.servlet.AsyncContext;
 import jakarta.servlet.AsyncEvent;
 import jakarta.servlet.AsyncListener;
@@ -20,6 +23,9 @@ import jakarta.servlet.ServletResponse;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 
@@ -27,13 +33,14 @@ import java.util.concurrent.atomic.AtomicInteger;
  * A request that runs under a claim, through all of its dispatches: steps 7 to 9 of the middleware protocol.
  *
  * <p>The handler's threads and the container's may race to end it. The first one ends the claim, and then opens the response. A
- * stream is opened when it begins, and keeps the claim until it ends.
+ * stream is opened when it begins, and keeps the claim until it ends. So does a response whose handler goes on after it, and one
+ * whose work is in a transaction that an earlier filter has opened.
  */
 final class Exchange implements AsyncListener {
     static final String ATTRIBUTE = Exchange.class.getName();
     static final long HANDLER_TIMEOUT_MS = 600_000;
 
-    /** A webhook's 2xx that was sent while the task in this thread goes on. */
+    /** A response that was sent while the handler goes on in this thread. */
     private record EarlyAnswer(Thread thread, Ending described, int status) {}
 
     private final Filter owner;
@@ -44,12 +51,14 @@ final class Exchange implements AsyncListener {
     private final BufferedResponse response;
     private final Conclusion conclusion;
     private final DispatcherType firstDispatch;
+    private final Progress progress = new Progress();
+    private final Set<Thread> handlerThreads = ConcurrentHashMap.newKeySet();
     private final AtomicBoolean ended = new AtomicBoolean();
     private final AtomicInteger asyncStarts = new AtomicInteger();
     private volatile Throwable handled;
     private volatile boolean isOutside;
     private volatile boolean isForwarded;
-    private volatile Thread taskThread;
+    private volatile CompletableFuture<Boolean> outerRollback; // Null unless the handler has joined an earlier transaction.
     private volatile EarlyAnswer earlyAnswer;
 
     Exchange(Filter owner, Route route, Admission.Run run, HttpServletResponse original) {
@@ -60,10 +69,7 @@ final class Exchange implements AsyncListener {
         lease.stopRenewingAfter(HANDLER_TIMEOUT_MS);
         response = new BufferedResponse(original, this);
         request = new ProtectedRequest(run.request(), response, this);
-        var progress = new Progress();
-        if (route.isStrict()) {
-            request.setAttribute(Progress.ATTRIBUTE, progress);
-        }
+        request.setAttribute(Progress.ATTRIBUTE, progress);
         conclusion = new Conclusion(route, run, response, progress);
         firstDispatch = request.getDispatcherType();
     }
@@ -94,20 +100,50 @@ final class Exchange implements AsyncListener {
     void dispatch(ServletRequest in, ServletResponse out, FilterChain chain) throws IOException, ServletException {
         int startsBefore = asyncStarts.get();
         isOutside = false;
+        if (startsBefore > 0) {
+            conclusion.noteResumed();
+        }
+
+        Optional<Transactions.Open> outer = Transactions.watch();
+        Runnable leave = enterHandler();
         try {
             chain.doFilter(in, out);
         } catch (Throwable thrown) {
-            threw(thrown);
+            leave.run();
+            outer.ifPresent(Transactions.Open::wasUsed);
+            if (!failsEarlyAnswer(thrown)) {
+                threw(thrown);
+            }
             throw thrown;
         }
+        leave.run();
+
+        outer.filter(Transactions.Open::wasUsed).ifPresent(this::join);
         if (asyncStarts.get() != startsBefore) {
-            return;
-        }
-        if (in.isAsyncStarted()) {
+            endEarlyAnswer();
+        } else if (in.isAsyncStarted()) {
             crash("the handler started async on the unwrapped request, so its response cannot be recorded");
         } else {
             finish();
         }
+    }
+
+    /** Returns the step that undoes it. */
+    private Runnable enterHandler() {
+        Runnable leaveProgress = progress.enterThread();
+        boolean isOutermost = handlerThreads.add(Thread.currentThread());
+        return () -> {
+            leaveProgress.run();
+            if (isOutermost) {
+                handlerThreads.remove(Thread.currentThread());
+            }
+        };
+    }
+
+    private void join(Transactions.Open transaction) {
+        var lacksCommit = new CompletableFuture<Boolean>();
+        transaction.await((mayHaveCommitted, isUndone) -> lacksCommit.complete(isUndone));
+        outerRollback = outerRollback == null ? lacksCommit : outerRollback.thenCombine(lacksCommit, Boolean::logicalOr);
     }
 
     void watch(AsyncContext context) {
@@ -123,21 +159,42 @@ final class Exchange implements AsyncListener {
 
     /** Runs a task of {@link AsyncContext#start}. */
     void runTask(Runnable task) {
-        taskThread = Thread.currentThread();
+        Runnable leave = enterHandler();
         try {
             task.run();
         } catch (RuntimeException | Error e) {
-            if (ownEarlyAnswer().isEmpty()) {
+            if (!failsEarlyAnswer(e)) {
                 threw(e);
                 throw e;
             }
             // Tomcat would give the error to the next request of the connection.
             Log.error("the handler of " + lease + " failed after its answer", e);
-            conclusion.endFailed(e, true);
         } finally {
-            taskThread = null;
+            leave.run();
         }
-        ownEarlyAnswer().ifPresent(answer -> conclusion.end(answer.described, answer.status));
+        endEarlyAnswer();
+    }
+
+    /** Returns whether this thread had answered before the failure. */
+    private boolean failsEarlyAnswer(Throwable thrown) {
+        Optional<EarlyAnswer> answer = ownEarlyAnswer();
+        answer.ifPresent(it -> conclusion.endFailed(thrown, true, true));
+        return answer.isPresent();
+    }
+
+    private void endEarlyAnswer() {
+        ownEarlyAnswer().ifPresent(answer -> endLater(answer.described, answer.status));
+    }
+
+    /** Ends the claim of a success that the client may have already, once no transaction can undo it. */
+    private void endLater(Ending described, int status) {
+        requireNonNullElse(outerRollback, CompletableFuture.completedFuture(false)).thenAccept(isUndone -> {
+            if (isUndone) {
+                conclusion.abandon("status " + status + " was in a transaction that did not commit", true);
+            } else {
+                conclusion.end(described, status);
+            }
+        });
     }
 
     private Optional<EarlyAnswer> ownEarlyAnswer() {
@@ -195,6 +252,7 @@ final class Exchange implements AsyncListener {
     }
 
     private Optional<Answer> endClaim() {
+        boolean endsLater = false;
         try {
             // A container also reports a hang-up as an exception.
             Object reported = response.hasHungUp() ? null : request.getAttribute(RequestDispatcher.ERROR_EXCEPTION);
@@ -205,13 +263,19 @@ final class Exchange implements AsyncListener {
             }
 
             int status = response.getStatus();
-            if (route.webhook != null && status < 300 && taskThread == Thread.currentThread()) {
-                earlyAnswer = new EarlyAnswer(Thread.currentThread(), conclusion.describe(origin), status);
-                return Optional.empty();
+            Ending described = conclusion.describe(origin);
+            boolean goesOn = handlerThreads.contains(Thread.currentThread());
+            endsLater = status < 400 && (goesOn || outerRollback != null);
+            if (!endsLater) {
+                return conclusion.end(described, status);
+            } else if (goesOn) {
+                earlyAnswer = new EarlyAnswer(Thread.currentThread(), described, status);
+            } else {
+                endLater(described, status);
             }
-            return conclusion.end(conclusion.describe(origin), status);
+            return Optional.empty();
         } finally {
-            if (earlyAnswer == null) {
+            if (!endsLater) {
                 lease.stop();
             }
         }
@@ -222,14 +286,14 @@ final class Exchange implements AsyncListener {
         if (response.isCancelled()) {
             finish();
         } else if (ended.compareAndSet(false, true)) {
-            conclusion.endFailed(thrown, response.hasBegun());
+            conclusion.endFailed(thrown, response.hasBegun(), response.hasBegun() && conclusion.isSuccess());
             response.discard();
         }
     }
 
     void crash(String reason) {
         if (ended.compareAndSet(false, true)) {
-            lease.abandon(reason);
+            conclusion.abandon(reason, response.isStream() && conclusion.isSuccess());
             response.discard();
         }
     }

@@ -23,6 +23,9 @@ import java.util.stream.Stream;
 
 /** The options of an {@link IdempotencyFilter}, or of one of its routes. An invalid one is an {@link IllegalArgumentException}. */
 public final class FilterBuilder {
+    private static final String RELEASE_REMEDY =
+            "remove it, and let a limiter send Hapax-Outcome: release, or name its status in outcomes";
+
     /** {@code changes} is null for an exemption. */
     private record Declared(PathPattern path, Consumer<FilterBuilder> changes) {}
 
@@ -43,12 +46,6 @@ public final class FilterBuilder {
      */
     public FilterBuilder caller(Function<HttpServletRequest, ?> caller) {
         route.caller = requireNonNull(caller, "caller");
-        return this;
-    }
-
-    /** With true, a caller that is only an object's {@code toString()} is refused. Default: it is logged. */
-    public FilterBuilder callerMustBeId(boolean refusesText) {
-        route.isCallerId = refusesText;
         return this;
     }
 
@@ -75,12 +72,9 @@ public final class FilterBuilder {
         return this;
     }
 
-    /**
-     * With true, a key is released only on proof that nothing happened, and every unsafe method that brings a key is protected
-     * unless {@link #methods} is set. If it is not chosen, it is false and the filter warns.
-     */
+    /** Does nothing with true, and refuses false: a key is always released only on proof that nothing happened. */
     public FilterBuilder strict(boolean needsProof) {
-        route.strict = needsProof;
+        Check.that(needsProof, "strict(false) would run a request again after its effect: " + RELEASE_REMEDY);
         return this;
     }
 
@@ -107,7 +101,7 @@ public final class FilterBuilder {
         return this;
     }
 
-    /** The methods to protect. Default: POST and PATCH, and see {@link #strict}. */
+    /** The methods that need a key. Any other unsafe method is protected if it brings one. Default: POST and PATCH. */
     public FilterBuilder methods(String... names) {
         route.methods = Stream.of(names).map(name -> name.toUpperCase(Locale.ROOT)).toList();
         Check.that(names.length > 0 && Set.of("POST", "PATCH", "PUT", "DELETE").containsAll(route.methods),
@@ -165,10 +159,31 @@ public final class FilterBuilder {
         return this;
     }
 
-    /** Handles each event of this sender once. The route needs an {@link #operation} of its own. */
+    /**
+     * Handles each event of this sender once, and leaves one that fails in doubt. The route needs an {@link #operation} of its own,
+     * and {@link #secret}, {@link #verify} or {@link #verifiedByProxy}.
+     */
+    public FilterBuilder webhook(Webhook sender) {
+        return webhook(sender, OnFailure.IN_DOUBT);
+    }
+
+    /** The same, with a choice of what follows a failure. */
     public FilterBuilder webhook(Webhook sender, OnFailure onFailure) {
         route.webhook = requireNonNull(sender, "webhook");
         route.onFailure = requireNonNull(onFailure, "onFailure");
+        return this;
+    }
+
+    /** The signing secret of the webhook's sender. A node checks each delivery with it, before its key is claimed. */
+    public FilterBuilder secret(String signingSecret) {
+        Check.that(signingSecret != null && !signingSecret.isBlank(), "secret is empty: give the sender's signing secret");
+        route.secret = signingSecret;
+        return this;
+    }
+
+    /** With true, declares that a proxy or an earlier filter lets only signed deliveries reach the webhook. */
+    public FilterBuilder verifiedByProxy(boolean isVerified) {
+        route.isVerifiedByProxy = isVerified;
         return this;
     }
 
@@ -178,7 +193,7 @@ public final class FilterBuilder {
         return this;
     }
 
-    /** With true, a webhook replays its whole response, and not only the status. It needs {@link #verify}. */
+    /** With true, a webhook replays its whole response, and not only the status. */
     public FilterBuilder keepBody(boolean keeps) {
         route.keepsBody = keeps;
         return this;
@@ -233,11 +248,9 @@ public final class FilterBuilder {
         return this;
     }
 
-    /** Without {@link #strict}, a 408 or 503 within this time releases the key. Default: 500 ms. */
+    /** Always refuses: how soon a status came proves nothing. */
     public FilterBuilder shedWithin(Duration time) {
-        route.shedWithinMs = Check.millis("shedWithin", time);
-        Check.that(time.compareTo(Duration.ofMinutes(1)) <= 0, "shedWithin is over a minute");
-        return this;
+        throw new IllegalArgumentException("shedWithin would run a request again after its effect: " + RELEASE_REMEDY);
     }
 
     /** Under a policy that only observes, adds {@code Hapax-Would} to responses that enforcing would have changed. */
@@ -247,7 +260,8 @@ public final class FilterBuilder {
     }
 
     /**
-     * Lets a retry resolve its key if that is in doubt. It needs the role {@code resolver}.
+     * Lets a retry resolve its key if that is in doubt. It needs a route with an operation of its own, and the role
+     * {@code resolver}.
      *
      * @param after the time in doubt after which the first attempt can no longer take effect
      */
@@ -296,12 +310,25 @@ public final class FilterBuilder {
     }
 
     public IdempotencyFilter build() {
+        return build(true);
+    }
+
+    /**
+     * For the Spring Boot starter only: a request without a route needs no key, but is protected if it brings one.
+     *
+     * @hidden
+     */
+    public IdempotencyFilter buildForRoutes() {
+        return build(false);
+    }
+
+    private IdempotencyFilter build(boolean areAllChosen) {
         Route fallback = route.clone();
         HapaxClient ownClient = route.client == null ? HapaxClient.create() : null;
         fallback.client = requireNonNullElse(route.client, ownClient);
         fallback.check(new PathPattern("/"));
         var entries = declared.stream().map(it -> new Routes.Entry(it.path, it.changes == null ? null : derive(fallback, it)));
-        return new IdempotencyFilter(new Routes(entries.toList(), fallback), ownClient);
+        return new IdempotencyFilter(new Routes(entries.toList(), fallback, areAllChosen), ownClient);
     }
 
     private static Route derive(Route fallback, Declared declaration) {
@@ -311,16 +338,14 @@ public final class FilterBuilder {
             builder.route.firstSentFrom = null;
             builder.route.firstSent = null;
             builder.route.outcomes = null;
-            builder.route.recovery = null;
             declaration.changes.accept(builder);
             Check.that(builder.declared.isEmpty(), "a route cannot have routes");
             Route derived = builder.route.clone();
-            Route parent = derived.webhook == null ? fallback : new Route(); // A webhook does not inherit these five.
+            Route parent = derived.webhook == null ? fallback : new Route(); // A webhook does not inherit these four.
             derived.keyFrom = derived.keyFrom == null ? parent.keyFrom : derived.keyFrom;
             derived.firstSentFrom = derived.firstSentFrom == null ? parent.firstSentFrom : derived.firstSentFrom;
             derived.firstSent = derived.firstSent == null ? parent.firstSent : derived.firstSent;
             derived.outcomes = derived.outcomes == null ? parent.outcomes : derived.outcomes;
-            derived.recovery = derived.recovery == null ? parent.recovery : derived.recovery;
             derived.check(declaration.path);
             return derived;
         } catch (IllegalArgumentException e) {

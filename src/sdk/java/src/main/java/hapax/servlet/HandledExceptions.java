@@ -61,6 +61,13 @@ final class HandledExceptions {
                 .anyMatch(frame -> frame.getClassName().startsWith("org.springframework.web.servlet."));
     }
 
+    /** Whether the Callable that a controller has returned threw it, in its own thread. */
+    static boolean isOfCallable(Throwable thrown) {
+        return Stream.of(thrown.getStackTrace())
+                .anyMatch(frame -> frame.getMethodName().startsWith("lambda$startCallableProcessing")
+                        && frame.getClassName().equals("org.springframework.web.context.request.async.WebAsyncManager"));
+    }
+
     /** Whether the status that was made of the exception says what happened. Otherwise the exception is a crash. */
     static boolean followsStatus(Throwable thrown, int status) {
         if (isAny(unwrap(thrown), OF_HTTP_CLIENTS)) {

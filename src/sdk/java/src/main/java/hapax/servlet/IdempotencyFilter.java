@@ -18,7 +18,7 @@ import java.util.Optional;
  * for the dispatcher types REQUEST and ASYNC.
  *
  * <pre>{@code
- * Filter filter = IdempotencyFilter.builder().strict(true).caller(HttpServletRequest::getRemoteUser).build();
+ * Filter filter = IdempotencyFilter.builder().caller(HttpServletRequest::getRemoteUser).build();
  * }</pre>
  */
 public final class IdempotencyFilter implements Filter {

@@ -1,6 +1,6 @@
 package hapax.servlet;
 
-/** What follows a webhook's 408, 5xx or crash. */
+/** What follows a webhook's crash, or its status from 300. A failure after a 2xx always leaves doubt. */
 public enum OnFailure {
     /** The next delivery runs, so an event is handled at least once. */
     RETRY,

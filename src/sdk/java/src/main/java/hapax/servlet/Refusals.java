@@ -14,6 +14,9 @@ import java.util.stream.Stream;
 /** The problem documents that the filter sends without asking a node, and the application's format of any refusal. */
 final class Refusals {
     static final Answer NO_CALLER = invalid("caller", "caller is unknown");
+    static final Answer UNSTABLE_CALLER =
+            invalid("caller", "caller can change between tries: the service must name its client by an id");
+    static final Answer UNPROTECTABLE = invalid("key", "key is not supported for this kind of request, such as gRPC");
     static final Answer TOO_LARGE = tooLarge(RequestBody.SENT_BYTES_MAX);
     static final Answer UNVERIFIED = invalid("signature", "signature is not valid");
     static final Answer UNREADABLE = problem(400, "invalid", "the request body could not be read completely", Map.of());

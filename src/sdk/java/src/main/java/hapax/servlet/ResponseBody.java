@@ -76,7 +76,7 @@ final class ResponseBody extends ServletOutputStream {
         return held.toByteArray();
     }
 
-    long elapsedMs() {
+    private long elapsedMs() {
         return Clock.now() - calledAt;
     }
 

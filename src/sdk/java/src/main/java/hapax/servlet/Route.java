@@ -29,17 +29,15 @@ import java.util.stream.Stream;
 final class Route implements Cloneable {
     static final Function<HttpServletRequest, ?> ONE_CALLER = request -> null;
 
-    private static final KeySource DEFAULT_KEY = new KeySource.Header("idempotency-key");
+    static final KeySource DEFAULT_KEY = new KeySource.Header("idempotency-key");
     private static final Pattern PLAIN_CALLER = Pattern.compile("[a-z0-9._-]{1,63}");
     private static final List<String> DEFAULT_METHODS = List.of("POST", "PATCH");
     private static final List<String> SAFE_METHODS = List.of("GET", "HEAD", "OPTIONS", "TRACE", "");
 
     Function<HttpServletRequest, ?> caller;
-    boolean isCallerId;
     HapaxClient client;
     String tenant;
     String operation = "http";
-    Boolean strict;
     List<String> methods;
     boolean isRequired = true;
     boolean isOptionalMethod;
@@ -53,6 +51,8 @@ final class Route implements Cloneable {
     Webhook webhook;
     OnFailure onFailure;
     Verifier verifier;
+    String secret;
+    boolean isVerifiedByProxy;
     boolean keepsBody;
     boolean allowsAnyPath;
     List<String> only = List.of();
@@ -62,7 +62,6 @@ final class Route implements Cloneable {
     List<String> keepHeaders = List.of();
     List<String> dropHeaders = List.of();
     Map<Integer, Outcome> outcomes = Map.of();
-    Long shedWithinMs;
     boolean warns;
     RequestRecovery recovery;
     long recoverAfterMs;
@@ -84,9 +83,13 @@ final class Route implements Cloneable {
         Check.that(requestBytes <= RequestBody.SENT_BYTES_MAX || !keySource().isInBody(),
                 "requestBytes over 1 MiB needs a key that is not in the body, or a function in keyFrom");
         Check.that(webhook != null || !(keepsBody || allowsAnyPath), "keepBody and anyPath need webhook");
-        Check.that(verifier != null || !keepsBody, "keepBody needs verify: otherwise an event's id is enough to get the body");
+        Check.that(webhook != null || (secret == null && !isVerifiedByProxy), "secret and verifiedByProxy need webhook");
+        Check.that(secret == null || isAlwaysSentToANode(),
+                "a node checks secret, so it excludes unavailable(PASS), required(false) and requestBytes over 1 MiB: use verify");
         if (webhook != null) {
             Check.that(!operation.equals("http"), "a webhook needs an operation of its own");
+            Check.that(checksSignatures() || isVerifiedByProxy, "a forged delivery could take the key of a real one: "
+                    + "give the sender's secret(...), or verify(...), or verifiedByProxy(true) if a proxy checks the signature");
             Check.that(Stream.of(only, ignore, fingerprintHeaders, keepHeaders, dropHeaders).allMatch(List::isEmpty),
                     "a webhook cannot have only, ignore, fingerprintHeaders, keepHeaders or dropHeaders");
             outcomes.forEach((status, it) -> Check.that(status < 300 || it == Outcome.RELEASE || it == Outcome.IN_DOUBT,
@@ -94,32 +97,55 @@ final class Route implements Cloneable {
         }
     }
 
-    /** Logs the options that are allowed, but not safe. */
-    void warn() {
-        if (strict == null) {
-            Log.warningOnce("strict is not set: a request that gets 404, 409, 429 or a quick 503 after its effect runs again. "
-                    + "Set strict(true), or strict(false) to keep this");
-        }
-        if (webhook != null && recovery != null && verifier == null) {
-            Log.warningOnce("the webhook " + operation + " has recover without verify: a forged delivery can release a key");
-        }
+    private boolean isAlwaysSentToANode() {
+        return unavailable == WhenUnavailable.REFUSE && isRequired && requestBytes <= RequestBody.SENT_BYTES_MAX;
     }
 
-    boolean isStrict() {
-        return Boolean.TRUE.equals(strict);
+    /** Its handler relies on that, whatever the request's method or type. */
+    boolean checksSignatures() {
+        return verifier != null || secret != null;
     }
 
-    /** The options for a request with these methods, as sent and as overridden. Empty if none of them is protected. */
+    /** The options for a request with these methods, as sent and as overridden. Empty if the route is not for any of them. */
     Optional<Route> forMethods(Set<String> sent) {
-        boolean isSigned = webhook != null && verifier != null; // Its handler relies on that, whatever the method.
-        if (isSigned || !Collections.disjoint(requireNonNullElse(methods, DEFAULT_METHODS), sent)) {
+        if ((webhook != null && checksSignatures()) || !Collections.disjoint(requireNonNullElse(methods, DEFAULT_METHODS), sent)) {
             return Optional.of(this);
-        } else if (methods != null || !isStrict() || SAFE_METHODS.containsAll(sent)) {
+        } else if (methods != null || areSafe(sent)) {
             return Optional.empty();
         }
+        return Optional.of(withOptionalKey());
+    }
+
+    static boolean areSafe(Set<String> methods) {
+        return SAFE_METHODS.containsAll(methods);
+    }
+
+    /** The options for an unsafe method that {@code methods} leaves out. */
+    Route forOtherMethods() {
+        // A key in the path or the body names an object, which other methods may change many times.
+        return keySource() instanceof KeySource.Header ? withOptionalKey() : defaults();
+    }
+
+    private Route withOptionalKey() {
         Route optional = clone();
         optional.isOptionalMethod = true;
-        return Optional.of(optional);
+        optional.recovery = webhook == null ? null : recovery; // It looks up the effect of another method.
+        return optional;
+    }
+
+    /** The options for a request that no route is for: only who the caller is, and how to serve it, stay as they are here. */
+    Route defaults() {
+        var defaults = new Route();
+        defaults.isOptionalMethod = true;
+        defaults.caller = caller;
+        defaults.client = client;
+        defaults.tenant = tenant;
+        defaults.waitMs = waitMs;
+        defaults.requestBytes = requestBytes;
+        defaults.refusal = refusal;
+        defaults.ignoredFields = ignoredFields;
+        defaults.fingerprintHeaders = fingerprintHeaders;
+        return defaults;
     }
 
     boolean needsKey() {
@@ -146,17 +172,11 @@ final class Route implements Cloneable {
         return Optional.ofNullable(firstSentFrom).filter(it -> it.startsWith("header:")).map(it -> it.split(":")[1]);
     }
 
-    /** Empty if the request has no caller. */
-    Optional<String> tenantOf(HttpServletRequest request) {
-        if (caller == ONE_CALLER) {
-            return Optional.of(baseTenant());
-        }
-        return Callers.name(caller.apply(request), request, isCallerId)
-                .map(name -> PLAIN_CALLER.matcher(name).matches() ? name : Text.sha256(name.getBytes(UTF_8)))
-                .map(segment -> baseTenant() + "/" + segment);
+    String tenantOf(String caller) {
+        return baseTenant() + "/" + (PLAIN_CALLER.matcher(caller).matches() ? caller : Text.sha256(caller.getBytes(UTF_8)));
     }
 
-    private String baseTenant() {
+    String baseTenant() {
         return requireNonNullElse(tenant, client.tenant());
     }
 
@@ -165,8 +185,9 @@ final class Route implements Cloneable {
         var members = new HashMap<String, Object>(Map.of("only", only, "ignore", ignore,
                 "fingerprint_headers", fingerprintHeaders, "keep_headers", keepHeaders, "drop_headers", dropHeaders));
         members.values().removeIf(List.of()::equals);
-        members.putAll(Map.of("strict", isStrict(), "keep_body", keepsBody, "any_path", allowsAnyPath));
-        members.values().removeIf(Boolean.FALSE::equals); // An older node does not know these.
+        members.putAll(Map.of("keep_body", keepsBody, "any_path", allowsAnyPath));
+        members.values().removeIf(Boolean.FALSE::equals);
+        members.put("strict", true); // A node of 0.3.0 needs it.
         members.put("required", needsKey());
         Optional.ofNullable(keyFrom).map(KeySource::member).ifPresent(source -> members.put("key_from", source));
         if (firstSentFrom != null) {
@@ -180,8 +201,8 @@ final class Route implements Cloneable {
             members.put("outcomes",
                     outcomes.keySet().stream().collect(Collectors.toMap(String::valueOf, it -> word(outcomes.get(it)))));
         }
-        if (shedWithinMs != null) {
-            members.put("shed_within_ms", shedWithinMs);
+        if (secret != null) {
+            members.put("secret", secret);
         }
         return members;
     }

@@ -4,7 +4,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.Objects.requireNonNullElse;
 
 import hapax.internal.Check;
-import hapax.internal.Log;
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.http.HttpServletRequest;
 import java.util.ArrayList;
@@ -15,7 +14,6 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -32,6 +30,9 @@ final class Routes {
     private static final Set<String> UNSAFE_METHODS = Set.of("POST", "PATCH", "PUT", "DELETE");
     private static final Pattern GRPC = Pattern.compile("application/grpc([+;].*)?", Pattern.CASE_INSENSITIVE);
 
+    private static final PathPattern ALL_PATHS = new PathPattern("/{*rest}");
+    private static final String RECOVER_REMEDY = "set it on one route, and give that an operation of its own";
+
     /** {@code route} is null for an exemption. */
     record Entry(PathPattern path, Route route) {}
 
@@ -39,23 +40,29 @@ final class Routes {
 
     private final List<Entry> entries;
     private final Route fallback;
-    private final Set<String> warnedMethods = ConcurrentHashMap.newKeySet();
 
-    Routes(List<Entry> entries, Route fallback) {
+    /** With {@code areAllChosen}, a request without a route needs a key like any other. Without, it may bring one. */
+    Routes(List<Entry> entries, Route fallback, boolean areAllChosen) {
         this.entries = entries;
-        this.fallback = fallback;
+        this.fallback = areAllChosen ? fallback : fallback.defaults();
+
         List<Route> all = Stream.concat(Stream.of(fallback), entries.stream().map(Entry::route)).filter(Objects::nonNull).toList();
+        Check.that(fallback.recovery == null, "recover would judge every route by one lookup: " + RECOVER_REMEDY);
         for (Route route : all) {
-            Check.that(route.webhook == null || all.stream().filter(it -> it.operation.equals(route.operation)).count() == 1,
+            boolean hasOwnOperation = all.stream().filter(it -> it.operation.equals(route.operation)).count() == 1;
+            Check.that(route.webhook == null || hasOwnOperation,
                     "a webhook needs an operation of its own, but another route also has " + route.operation);
+            Check.that(route.recovery == null || (hasOwnOperation && !route.operation.equals("http")),
+                    "recover would judge every route of the operation " + route.operation + ": " + RECOVER_REMEDY);
         }
-        all.forEach(Route::warn);
+        Check.that(entries.stream().noneMatch(it -> it.route != null && it.route.recovery != null && it.path.covers(ALL_PATHS)),
+                "recover would judge every path by one lookup: " + RECOVER_REMEDY);
         for (int i = 0; i < entries.size(); i++) {
-            reportIfHidden(entries.get(i), entries.subList(0, i));
+            refuseIfHidden(entries.get(i), entries.subList(0, i));
         }
     }
 
-    private static void reportIfHidden(Entry entry, List<Entry> earlier) {
+    private static void refuseIfHidden(Entry entry, List<Entry> earlier) {
         if (entry.route == null) {
             return;
         }
@@ -63,11 +70,8 @@ final class Routes {
                 UNSAFE_METHODS.stream().map(Set::of).filter(it -> entry.route.forMethods(it).isPresent()).toList();
         for (Entry first : earlier) {
             boolean hasMethods = first.route == null || methods.stream().allMatch(it -> first.route.forMethods(it).isPresent());
-            if (!methods.isEmpty() && hasMethods && first.path.covers(entry.path)) {
-                String problem = "the route " + entry.path + " never applies, since " + first.path + " comes before it";
-                Check.that(!entry.route.isStrict(), problem);
-                Log.warningOnce(problem);
-            }
+            Check.that(methods.isEmpty() || !hasMethods || !first.path.covers(entry.path),
+                    "the route " + entry.path + " never applies, since " + first.path + " comes before it");
         }
     }
 
@@ -77,48 +81,36 @@ final class Routes {
         if (dispatch != DispatcherType.REQUEST && dispatch != DispatcherType.FORWARD) {
             return Optional.empty();
         }
-        // Any sender can call its request gRPC.
-        Optional<Match> match = match(request);
-        if (match.isPresent() && match.get().route().verifier == null && isGrpc(request)) {
-            Log.warningOnce("gRPC calls pass unprotected: use execute in their handlers");
-            return Optional.empty();
-        }
-        return match;
+        return match(request);
     }
 
     private Optional<Match> match(HttpServletRequest request) {
         Set<String> methods = methods(request);
         List<List<String>> paths = entries.isEmpty() ? List.of() : List.of(normalisedPath(request), sentPath(request));
-        Route own = null;
+        Entry ofOtherMethods = null; // It applies unless a later entry has these methods, or exempts the same path.
         for (Entry entry : entries) {
             boolean isExact = paths.stream().allMatch(entry.path::matchesExactly);
-            Optional<Route> protecting = Optional.ofNullable(entry.route).flatMap(route -> route.forMethods(methods));
-            if (entry.route == null && isExact) {
-                return own == null ? Optional.empty() : passByMethod(own, request);
-            } else if (protecting.isPresent()) {
-                var variables = paths.stream().flatMap(path -> entry.path.matchLeniently(path).stream()).findFirst();
-                if (variables.isPresent()) {
-                    return Optional.of(new Match(protecting.get(), variables.get()));
-                }
+            if (entry.route == null && isExact && (ofOtherMethods == null || ofOtherMethods.path.covers(entry.path))) {
+                return Optional.empty();
             }
-            if (own == null && isExact) {
-                own = entry.route;
+
+            Optional<Match> match = Optional.ofNullable(entry.route).flatMap(route -> route.forMethods(methods))
+                    .flatMap(route -> variables(entry, paths).map(variables -> new Match(route, variables)));
+            if (match.isPresent()) {
+                return match;
+            } else if (ofOtherMethods == null && entry.route != null && isExact) {
+                ofOtherMethods = entry;
             }
         }
-        if (own != null) {
-            return passByMethod(own, request);
-        }
-        return fallback.forMethods(methods).map(route -> new Match(route, Map.of())).or(() -> passByMethod(fallback, request));
+
+        // A request that brings a key is protected whatever its method, unless that is safe.
+        Route own = ofOtherMethods == null ? fallback : ofOtherMethods.route;
+        return own.forMethods(methods).or(() -> Route.areSafe(methods) ? Optional.empty() : Optional.of(own.forOtherMethods()))
+                .map(chosen -> new Match(chosen, Map.of()));
     }
 
-    /** Warns, once for each method, if the client expects protection. */
-    private Optional<Match> passByMethod(Route route, HttpServletRequest request) {
-        String method = request.getMethod();
-        if (UNSAFE_METHODS.contains(method) && route.keySource() instanceof KeySource.Header header
-                && request.getHeader(header.name()) != null && Exchange.of(request).isEmpty() && warnedMethods.add(method)) {
-            Log.warning(method + " " + request.getRequestURI() + " has a key but runs unprotected: its method is not in methods");
-        }
-        return Optional.empty();
+    private static Optional<Map<String, String>> variables(Entry entry, List<List<String>> paths) {
+        return paths.stream().flatMap(path -> entry.path.matchLeniently(path).stream()).findFirst();
     }
 
     private static List<String> normalisedPath(HttpServletRequest request) {
@@ -131,7 +123,7 @@ final class Routes {
         return PathPattern.split(path).stream().map(segment -> Forms.unescape(segment.split(";", 2)[0], UTF_8)).toList();
     }
 
-    private static boolean isGrpc(HttpServletRequest request) {
+    static boolean isGrpc(HttpServletRequest request) {
         return request.getProtocol().startsWith("HTTP/2")
                 && GRPC.matcher(requireNonNullElse(request.getContentType(), "")).matches();
     }

@@ -30,6 +30,8 @@ class ClaimTest extends BehindRelay {
         client.once("op", "a", 1, Long.class).mark(false).execute(execution -> 7L);
         client.call(Verb.CLAIM, "op", Key.of("b"), Map.of("request", 1));
         assertEquals(List.of("claim", "complete", "claim"), relay.verbs());
+        assertEquals(false, relay.requests().get(0).body().get("mark"));
+        assertFalse(relay.requests().get(2).body().containsKey("mark"));
     }
 
     @Test
@@ -50,16 +52,6 @@ class ClaimTest extends BehindRelay {
         start(request -> request.is("claim") ? request.forward().with("lease_left_ms", 0) : request.forward());
         executeMarked(client, "k");
         assertEquals(List.of("claim+mark", "renew", "complete"), relay.verbs());
-    }
-
-    @Test
-    void withOldNodesTheMarkIsSetApart() throws IOException {
-        assertFallsBack(request -> Answer.problem(400, "invalid", true).with("field", "mark"));
-    }
-
-    @Test
-    void withSomeOldNodesTheMarkIsSetApart() throws IOException {
-        assertFallsBack(request -> Answer.problem(503, "version", true));
     }
 
     @Test
@@ -97,6 +89,7 @@ class ClaimTest extends BehindRelay {
         Map<String, Object> plain = relay.requests().get(1).body();
         assertEquals(relay.requests().get(0).body().get("nonce"), plain.get("nonce"));
         assertEquals(Cluster.HOLD_MAX_MS, plain.get("wait_ms"));
+        assertEquals(false, plain.get("mark"));
         assertFalse(plain.containsKey("not_after_ms"));
     }
 }

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import hapax.Key;
+import hapax.Row;
 import hapax.Verb;
 import hapax.harness.App;
 import jakarta.servlet.AsyncContext;
@@ -15,7 +16,7 @@ import java.util.Map;
 import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.Test;
 
-/** Work that goes on after the client has its status: streams, and webhooks that answer first. */
+/** Work that goes on after the client has its status: streams, and handlers that answer first. */
 class AfterTheAnswerTest extends InTomcat {
     @Test
     void aStreamThatFailsLeavesDoubt() throws Exception {
@@ -35,8 +36,7 @@ class AfterTheAnswerTest extends InTomcat {
     }
 
     @Test
-    void aStreamThatAHangUpCancelsIsInDoubtWithStrict() throws Exception {
-        options.strict(true).route("/lax", route -> route.strict(false));
+    void aStreamThatAHangUpCancelsIsInDoubt() throws Exception {
         serve((request, response) -> {
             request.startAsync().setTimeout(0);
             response.setContentType("text/event-stream");
@@ -44,17 +44,15 @@ class AfterTheAnswerTest extends InTomcat {
                 response.getOutputStream().write(new byte[1 << 20]);
             }
         });
-        for (String path : List.of("/strict", "/lax")) {
-            var request = app.request(path).header("Idempotency-Key", path).POST(BodyPublishers.noBody()).build();
-            App.HTTP.send(request, BodyHandlers.ofInputStream()).body().close();
-        }
-        assertEquals(List.of("in_doubt", "completed"), List.of(state("/strict"), state("/lax")));
+        var request = app.request("/").header("Idempotency-Key", "k").POST(BodyPublishers.noBody()).build();
+        App.HTTP.send(request, BodyHandlers.ofInputStream()).body().close();
+        assertEquals("in_doubt", state("k"));
     }
 
     @Test
-    void aWebhookThatFailsAfterItsAnswerRunsAgain() throws Exception {
+    void aWebhookThatFailsAfterItsAnswerLeavesDoubt() throws Exception {
         var answered = new Semaphore(0);
-        options.operation("hook").webhook(Webhook.STRIPE, OnFailure.RETRY);
+        options.operation("hook").webhook(Webhook.STRIPE, OnFailure.RETRY).verifiedByProxy(true);
         serve((request, response) -> {
             boolean fails = request.getQueryString() != null;
             AsyncContext context = request.startAsync();
@@ -67,11 +65,42 @@ class AfterTheAnswerTest extends InTomcat {
             });
         });
         for (String target : List.of("/?fails", "/")) {
-            var request = app.request(target).header("Content-Type", "application/json");
-            assertEquals(200, send(request.POST(BodyPublishers.ofString("{\"id\": \"e\"}"))).statusCode());
+            String id = "e" + target.length();
+            assertEquals(200, post(target, "application/json", "{\"id\": \"" + id + "\"}").statusCode());
             answered.release();
-            var record = client.call(Verb.GET, "hook", Key.of("e"), Map.of("wait_ms", 30_000));
-            assertEquals(target.equals("/") ? "completed" : "open", record.text("state").orElseThrow());
+            var record = client.call(Verb.GET, "hook", Key.of(id), Map.of("wait_ms", 30_000));
+            assertEquals(target.equals("/") ? "completed" : "in_doubt", record.text("state").orElseThrow());
+        }
+    }
+
+    @Test
+    void soDoesOneWhoseErrorHandlerAnswers200() throws Exception {
+        options.operation("hook").webhook(Webhook.STRIPE, OnFailure.RETRY).verify((request, body) -> true);
+        serve((request, response) ->
+                request.setAttribute("org.springframework.web.servlet.DispatcherServlet.EXCEPTION", new IOException()));
+        assertEquals(200, post("/", "application/json", "{\"id\": \"e\"}").statusCode());
+        assertEquals(List.of("in_doubt"), client.records(Map.of()).map(Row::state).toList());
+    }
+
+    @Test
+    void aCommitThatFailsAfterTheResponseIsNoSuccess() throws Exception {
+        serve((request, response) -> {
+            AsyncContext context = request.startAsync();
+            Runnable answerAndCommit = () -> {
+                response.setStatus(201);
+                context.complete();
+                throw new IllegalStateException("the commit failed");
+            };
+            if (request.getRequestURI().equals("/task")) {
+                context.start(answerAndCommit);
+            } else {
+                answerAndCommit.run();
+            }
+        });
+        for (String path : List.of("/task", "/dispatch")) {
+            var request = app.request(path).header("Idempotency-Key", path).POST(BodyPublishers.noBody()).build();
+            App.HTTP.sendAsync(request, BodyHandlers.discarding()).exceptionally(brokenOff -> null).join();
+            assertEquals("in_doubt", state(path), path);
         }
     }
 }

@@ -1,8 +1,10 @@
 package hapax.servlet;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import hapax.harness.Logs;
+import java.util.Base64;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
@@ -45,18 +47,43 @@ class CallersTest extends InTomcat {
     }
 
     @Test
-    void anAddressIsNoHash() throws Exception {
+    void soIsTheTextOfARecord() throws Exception {
+        assertStatus(400, new Claims("m-1"));
+    }
+
+    private static String jwt(String claims) {
+        return "eyJhbGciOiJub25lIn0." + Base64.getUrlEncoder().withoutPadding().encodeToString(claims.getBytes(UTF_8)) + ".c2ln";
+    }
+
+    @Test
+    void soIsAJwtThatExpires() throws Exception {
+        String token = jwt("{\"sub\":\"m-1\",\"exp\":1900000000}");
         try (var logs = new Logs()) {
-            assertStatus(201, "bob@cafe.com", "Bob.Smith@1a2b3c.de", "admin@db1", "Ann@facade", "user@12345678", "CN=a,O=b");
-            assertEquals(0, logs.count("caller"));
+            assertStatus(400, token, "Bearer " + token, "theme=dark; session=" + token);
+            assertEquals(List.of(1L, 0L), List.of(logs.count("return the id of the client"), logs.count(token)));
         }
     }
 
     @Test
-    void theTextOfARecordGetsOneWarning() throws Exception {
+    void aTokenThatStaysIsAnId() throws Exception {
+        assertStatus(201, "Bearer " + jwt("{\"sub\":\"m-1\"}"), "shop.example.com", "a..b");
+    }
+
+    @Test
+    void theHashOfACredentialIsNotLogged() throws Exception {
+        options.caller(request -> "Basic bTE6c2VjcmV0");
+        serve((request, response) -> response.setStatus(500));
         try (var logs = new Logs()) {
-            assertStatus(201, new Claims("m-1"), new Claims("m-2"));
-            assertEquals(1, logs.count("toString()"));
+            post("/");
+            assertEquals(1, logs.count(client.tenant() + "/~hash"));
+        }
+    }
+
+    @Test
+    void anAddressIsNoHash() throws Exception {
+        try (var logs = new Logs()) {
+            assertStatus(201, "bob@cafe.com", "Bob.Smith@1a2b3c.de", "admin@db1", "Ann@facade", "user@12345678", "CN=a,O=b");
+            assertEquals(0, logs.count("caller"));
         }
     }
 }

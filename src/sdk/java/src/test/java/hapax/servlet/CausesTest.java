@@ -12,7 +12,6 @@ import org.springframework.web.client.HttpServerErrorException;
 
 class CausesTest extends InTomcat {
     private void assertAdvised(String state, int status, Exception cause) throws Exception {
-        options.strict(true);
         serve((request, response) -> {
             request.setAttribute("org.springframework.web.servlet.DispatcherServlet.EXCEPTION", new IllegalStateException(cause));
             response.setStatus(status);

@@ -13,7 +13,7 @@ import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** The claim of a filter carries the mark, once a node has said that it takes that. */
+/** The claim of a filter carries the mark. */
 class MarkingTest extends InTomcat {
     private Relay relay;
     private HapaxClient relayed;
@@ -24,7 +24,7 @@ class MarkingTest extends InTomcat {
         // This time ends the repetition, which would outlive the test.
         relay = new Relay(call -> call.is("http/release") ? call.forward().atLogTime(1L << 50) : handler.handle(call));
         relayed = Environment.client().tenant(client.tenant()).nodes(relay.url()).build();
-        options.client(relayed).strict(true);
+        options.client(relayed);
         serve((request, response) -> {
             var record = IdempotencyFilter.execution(request).map(it -> client.call(Verb.GET, "http", it.key(), Map.of()));
             response.getWriter().print(record.map(it -> String.valueOf(it.flag("marked"))).orElse("unprotected"));
@@ -63,23 +63,17 @@ class MarkingTest extends InTomcat {
 
     @Test
     void aDeliveryThatMayRunAgainIsNotMarked() throws Exception {
-        options.webhook(Webhook.GITHUB, OnFailure.RETRY).keyFrom("header:Idempotency-Key").operation("hooks");
+        options.webhook(Webhook.GITHUB, OnFailure.RETRY).keyFrom("header:Idempotency-Key").operation("hooks")
+                .verifiedByProxy(true);
         serveAfterAGrant(Relay.Request::forward);
         post("/k");
         assertEquals(List.of(), relay.verbs().stream().filter(it -> it.endsWith("+mark")).toList());
     }
 
     @Test
-    void olderNodesAreNotAskedForTheMark() throws Exception {
-        serveAfterAGrant(call -> call.forward().with("takes_mark", null));
-        assertEquals("true", post("/k").body());
-        assertVerbs("http/claim", "renew+mark", "http/end");
-    }
-
-    @Test
     void aRefusedMarkIsSetApart() throws Exception {
-        serveAfterAGrant(call -> call.is("http/claim") && call.marks()
-                ? Relay.Answer.problem(400, "invalid", true).with("field", "not_after_ms") : call.forward());
+        serveAfterAGrant(call -> call.is("http/claim") && call.marks() && call.number() > 1
+                ? Relay.Answer.problem(409, "too_late", true) : call.forward());
         assertEquals("true", post("/k").body());
         assertVerbs("http/claim+mark", "http/claim", "renew+mark", "http/end");
     }
@@ -98,11 +92,19 @@ class MarkingTest extends InTomcat {
         options.unavailable(WhenUnavailable.PASS);
         serveAfterAGrant(call -> {
             Relay.Answer answer = call.forward();
-            return call.is("http/claim") && call.marks() ? null : answer;
+            return call.is("http/claim") && call.number() > 1 ? null : answer;
         });
         assertEquals("unprotected", post("/k").body());
         assertTrue(relayed.close(Duration.ofSeconds(30)));
         assertEquals(List.of("http/claim+mark"), relay.verbs().stream().skip(callsBefore).distinct().toList());
+    }
+
+    @Test
+    void aGapIsNoOutage() throws Exception {
+        options.unavailable(WhenUnavailable.PASS);
+        serveAfterAGrant(call -> call.is("http/claim") && call.number() > 1
+                ? Relay.Answer.problem(503, "unavailable", true).with("field", "gap") : call.forward());
+        assertEquals(503, post("/k").statusCode());
     }
 
     @Test

@@ -19,9 +19,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
-import java.util.logging.Logger;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 
@@ -31,7 +29,8 @@ class OptionsTest extends InTomcat {
         var ours = new HashMap<String, Object>();
         Map.of("no_key", Refusals.noKey("idempotency-key"), "no_caller", Refusals.NO_CALLER, "too_large", Refusals.TOO_LARGE,
                 "unreadable", Refusals.UNREADABLE, "unavailable", Refusals.UNAVAILABLE,
-                "forbidden", Refusals.notClaimed("forbidden"), "unverified", Refusals.UNVERIFIED
+                "forbidden", Refusals.notClaimed("forbidden"), "unverified", Refusals.UNVERIFIED,
+                "unstable_caller", Refusals.UNSTABLE_CALLER, "unprotectable", Refusals.UNPROTECTABLE
         ).forEach((name, answer) -> ours.put(name, Map.of("status", (long) answer.status(),
                 "headers", answer.headers().stream().collect(Collectors.toMap(Answer.Header::name, Answer.Header::value)),
                 "body", Json.parse(new String(answer.body(), UTF_8)))));
@@ -41,7 +40,7 @@ class OptionsTest extends InTomcat {
     @Test
     void invalidOptionsAreNamed() {
         assertThrows(IllegalArgumentException.class, IdempotencyFilter.builder().client(client)::build);
-        Consumer<FilterBuilder> hook = it -> it.webhook(Webhook.STRIPE, OnFailure.RETRY).operation("hook");
+        Consumer<FilterBuilder> hook = it -> it.webhook(Webhook.STRIPE).verifiedByProxy(true).operation("hook");
         assertRefused("credential", it -> it.fingerprintHeaders("Cookie"));
         assertRefused("credential", it -> it.keyFrom("header:Authorization"));
         assertRefused("keyFrom", it -> it.keyFrom("json:id"));
@@ -53,12 +52,11 @@ class OptionsTest extends InTomcat {
         assertRefused("also in", it -> it.keepHeaders("A").dropHeaders("a"));
         assertRefused("no room", it -> it.tenant("a/b/c/d").caller(request -> 1));
         assertRefused("not a path", it -> it.exempt("/a/*"));
-        assertRefused("never applies", it -> it.strict(true).route("/{*rest}", route -> {}).route("/hooks/{id}", hook));
-        assertRefused("never applies", it -> it.strict(true).exempt("/hooks/{any}").route("/hooks/a", hook));
+        assertRefused("never applies", it -> it.route("/{*rest}", route -> {}).route("/hooks/{id}", hook));
+        assertRefused("never applies", it -> it.exempt("/hooks/{any}").route("/hooks/a", hook));
         assertRefused("of its own", it -> it.webhook(Webhook.GITHUB, OnFailure.RETRY));
         assertRefused("of its own", it -> it.route("/a", hook).route("/b", hook));
         assertRefused("only a 2xx", hook.andThen(it -> it.outcomes(Map.of(400, Outcome.REJECTED))));
-        assertRefused("needs verify", hook.andThen(it -> it.keepBody(true)));
         assertRefused("need webhook", it -> it.anyPath(true));
         assertRefused("not in the body", hook.andThen(it -> it.requestBytes(2 << 20)));
         assertRefused("not in the body", it -> it.keyFrom(List.of("header:A", "form:b")).requestBytes(2 << 20));
@@ -66,6 +64,35 @@ class OptionsTest extends InTomcat {
         assertRefused("empty", it -> it.keyFrom(List.of()));
         assertRefused("over a minute", it -> it.waitUpTo(Duration.ofSeconds(61)));
         assertRefused("cannot have", it -> it.ignore("/a").route("/a", hook));
+    }
+
+    @Test
+    void aStatusAloneCannotBeMadeToRelease() {
+        assertRefused("Hapax-Outcome: release", it -> it.strict(false));
+        assertRefused("Hapax-Outcome: release", it -> it.route("/a", route -> route.shedWithin(Duration.ofMillis(500))));
+    }
+
+    @Test
+    void aWebhookMustBeVerified() {
+        assertRefused("secret(...)", it -> it.operation("hook").webhook(Webhook.STRIPE, OnFailure.IN_DOUBT));
+        Consumer<FilterBuilder> signed = it -> it.operation("hook").webhook(Webhook.GITHUB).secret("s");
+        assertRefused("empty", signed.andThen(it -> it.secret("")));
+        assertRefused("need webhook", it -> it.secret("s"));
+        assertRefused("need webhook", it -> it.verifiedByProxy(true));
+        assertRefused("use verify", signed.andThen(it -> it.unavailable(WhenUnavailable.PASS)));
+        assertRefused("use verify", signed.andThen(it -> it.required(false)));
+        assertRefused("use verify", signed.andThen(it -> it.requestBytes(2 << 20)));
+    }
+
+    @Test
+    void recoverNeedsOneRouteWithItsOwnOperation() {
+        Consumer<FilterBuilder> recovers = it -> it.recover(Duration.ZERO, (request, doubt) -> Optional.empty());
+        Consumer<FilterBuilder> charge = recovers.andThen(it -> it.operation("charge"));
+        assertRefused("one route", charge);
+        assertRefused("one route", it -> it.route("/a", recovers));
+        assertRefused("one route", it -> it.operation("all").route("/a", recovers));
+        assertRefused("one route", it -> it.route("/a", charge).route("/b", route -> route.operation("charge")));
+        assertRefused("one route", it -> it.route("/{*rest}", charge));
     }
 
     private void assertRefused(String words, Consumer<FilterBuilder> changes) {
@@ -81,7 +108,7 @@ class OptionsTest extends InTomcat {
     void aFunctionSaysWhenARequestWasFirstSent() throws Exception {
         var times = Map.of("/now", Instant.now(), "/old", Instant.parse("2020-01-01T00:00:00Z"), "/ahead", Instant.MAX);
         options.firstSentFrom("key").firstSent(request -> times.get(request.getRequestURI()))
-                .route("/hook", route -> route.webhook(Webhook.STRIPE, OnFailure.RETRY).operation("hook"));
+                .route("/hook", route -> route.webhook(Webhook.STRIPE).verifiedByProxy(true).operation("hook"));
         serve((request, response) -> response.getWriter().print("done"));
         for (var expected : Map.of("/now", 200, "/old", 410, "/ahead", 400, "/none", 400, "/hook", 200).entrySet()) {
             assertEquals(expected.getValue(), post(expected.getKey(), "application/json", "{\"id\": 1}").statusCode());
@@ -126,10 +153,9 @@ class OptionsTest extends InTomcat {
     }
 
     @Test
-    void aWebhookInheritsNeitherRecoverNorOutcomesNorKeyFrom() throws Exception {
+    void aWebhookInheritsNeitherOutcomesNorKeyFrom() throws Exception {
         options.keyFrom("json:/order").outcomes(Map.of(502, Outcome.RELEASE))
-                .recover(Duration.ZERO, (request, doubt) -> Optional.of(Answer.json(201, "7")))
-                .route("/hook", route -> route.operation("hook").webhook(Webhook.STRIPE, OnFailure.IN_DOUBT));
+                .route("/hook", route -> route.operation("hook").webhook(Webhook.STRIPE).verifiedByProxy(true));
         serve((request, response) -> response.setStatus(502));
         for (int status : List.of(502, 409)) {
             assertEquals(status, post("/hook", "application/json", "{\"id\":\"e\"}").statusCode());
@@ -141,23 +167,5 @@ class OptionsTest extends InTomcat {
         options.required(false).keyFrom((request, body) -> "");
         serve((request, response) -> response.setStatus(201));
         assertEquals(400, post("/").statusCode());
-    }
-
-    @Test
-    void anIgnoredKeyIsLoggedOnce() throws Exception {
-        options.methods("PUT").exempt("/free");
-        serve((request, response) -> response.setStatus(201));
-        var messages = new CopyOnWriteArrayList<String>();
-        Logger logger = Logger.getLogger("hapax");
-        logger.setFilter(entry -> messages.add(entry.getMessage()));
-        try {
-            for (String path : List.of("/free", "/first", "/second")) {
-                post(path);
-            }
-        } finally {
-            logger.setFilter(null);
-        }
-        messages.removeIf(message -> !message.contains("not in methods"));
-        assertEquals(List.of("POST /first has a key but runs unprotected: its method is not in methods"), messages);
     }
 }

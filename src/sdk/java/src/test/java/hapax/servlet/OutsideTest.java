@@ -21,6 +21,7 @@ class OutsideTest extends InTomcat {
     private static Filter denying(DispatcherType denied) {
         return (request, response, chain) -> {
             if (request.getDispatcherType() == denied) {
+                ((HttpServletResponse) response).setHeader("WWW-Authenticate", "Bearer");
                 ((HttpServletResponse) response).setStatus(Integer.parseInt(request.getParameter("status")));
             } else {
                 chain.doFilter(request, response);
@@ -43,11 +44,13 @@ class OutsideTest extends InTomcat {
     }
 
     @Test
-    void aDeniedForwardLeavesDoubt() throws Exception {
+    void aDeniedForwardDoesNotRelease() throws Exception {
         dispatches = EnumSet.allOf(DispatcherType.class);
         serve((request, response) -> request.getRequestDispatcher("/view").forward(request, response),
                 denying(DispatcherType.FORWARD));
-        assertInDoubt(401, 403);
+        for (String target : List.of("/?status=401", "/?status=403")) {
+            assertStored(Integer.parseInt(target.substring(9)), "", post(target));
+        }
     }
 
     @Test
@@ -63,7 +66,6 @@ class OutsideTest extends InTomcat {
 
     @Test
     void oneStepDoesNotVouchForAnother() throws Exception {
-        options.strict(true);
         serve((request, response) -> {
             var refused = new NothingHappenedException("no fee");
             if (request.getRequestURI().equals("/suppressed")) {

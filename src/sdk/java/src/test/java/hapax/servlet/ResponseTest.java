@@ -128,11 +128,12 @@ class ResponseTest extends InTomcat {
                 case "retryable", "outcome=success" -> new TimeoutException();
                 case "deliberate" -> new ErrorResponseException(HttpStatusCode.valueOf(response.getStatus()));
                 case "foreign" -> new Foreign();
+                case "declined" -> new IllegalStateException();
                 default -> new IOException();
             });
             request.removeAttribute(HANDLED);
         });
-        var states = Map.of("/500", "in_doubt", "/503", "in_doubt", "/200", "in_doubt", "/402", "completed",
+        var states = Map.of("/500", "in_doubt", "/503", "in_doubt", "/200", "in_doubt", "/402?declined", "completed",
                 "/500?retryable", "open", "/202?outcome=success", "completed", "/503?deliberate", "in_doubt",
                 "/303?deliberate", "completed", "/429?foreign", "in_doubt", "/402?foreign", "completed");
         for (String target : states.keySet()) {

@@ -1,6 +1,7 @@
 package hapax.servlet;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import hapax.Answer;
 import hapax.harness.Logs;
@@ -8,34 +9,11 @@ import jakarta.servlet.Filter;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletRequestWrapper;
 import java.net.http.HttpRequest.BodyPublishers;
-import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
-/** Options that are allowed, but unsafe or misspelt. */
+/** Options that may be misspelt, and requests that try to pass a check. */
 class WarningsTest extends InTomcat {
-    @Test
-    void strictMustBeChosen() throws Exception {
-        try (var logs = new Logs()) {
-            IdempotencyFilter.builder().client(client).oneCaller().strict(false).route("/a", route -> route.strict(true)).build();
-            assertEquals(0, logs.count("strict is not set"));
-            options.route("/a", route -> route.operation("a")).build();
-            options.build();
-            assertEquals(1, logs.count("strict is not set"));
-        }
-    }
-
-    @Test
-    void aWebhookThatRecoversShouldVerify() throws Exception {
-        try (var logs = new Logs()) {
-            options.webhook(Webhook.GITHUB, OnFailure.IN_DOUBT).recover(Duration.ZERO, (request, doubt) -> Optional.empty());
-            options.operation("unsigned").build();
-            options.operation("signed").verify((request, body) -> true).build();
-            assertEquals(1, logs.count("recover without verify"));
-        }
-    }
-
     @Test
     void aNameThatNoRequestHasHadIsLoggedOnce() throws Exception {
         options.required(false).route("/only", route -> route.only("/ammount", "/order"))
@@ -61,7 +39,7 @@ class WarningsTest extends InTomcat {
     }
 
     @Test
-    void verifyAlsoGuardsARequestThatCallsItselfGrpc() throws Exception {
+    void grpcPassesOnlyWithoutAKeyAndWithoutVerify() throws Exception {
         options.required(false).route("/signed", route -> route.verify((request, body) -> false));
         Filter http2 = (request, response, chain) -> chain.doFilter(new HttpServletRequestWrapper((HttpServletRequest) request) {
             @Override
@@ -72,8 +50,9 @@ class WarningsTest extends InTomcat {
         serve((request, response) -> response.setStatus(201), http2);
 
         assertEquals(400, post("/signed", "application/grpc", "forged").statusCode());
-        assertEquals(201, post("/other", "application/grpc", "first").statusCode());
-        assertEquals(201, post("/other", "application/grpc", "second").statusCode());
+        assertTrue(post("/other", "application/grpc", "with a key").body().contains("such as gRPC"));
+        var withoutKey = app.request("/other").header("Content-Type", "application/grpc").POST(BodyPublishers.noBody());
+        assertEquals(201, send(withoutKey).statusCode());
     }
 
     @Test

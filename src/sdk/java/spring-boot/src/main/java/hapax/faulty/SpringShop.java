@@ -53,7 +53,7 @@ public class SpringShop {
     @Bean
     @Profile("starter")
     static IdempotencyFilterCustomizer routes() {
-        return filter -> filter.oneCaller().route("/lax/orders", route -> route.strict(false)).route("/{*rest}", route -> {});
+        return filter -> filter.oneCaller().route("/{*rest}", route -> {});
     }
 
     @Bean
@@ -64,7 +64,7 @@ public class SpringShop {
         return registration;
     }
 
-    @PostMapping({"/orders", "/lax/orders"})
+    @PostMapping("/orders")
     ResponseEntity<String> order(HttpServletRequest request) {
         return place(Order.of(request));
     }

@@ -34,10 +34,10 @@ import org.springframework.web.servlet.HandlerInterceptor;
 import org.springframework.web.servlet.ModelAndView;
 import org.springframework.web.servlet.handler.MappedInterceptor;
 
-/** A service with a token filter, and the filter as the guide registers it. Each path is below /strict and below /lax. */
+/** A service with a token filter, and the filter as the guide registers it. */
 @SpringBootApplication(proxyBeanMethods = false)
 @Controller
-@RequestMapping({"/strict", "/lax"})
+@RequestMapping("/shop")
 class Application {
     static final Map<String, Integer> CHARGES = new ConcurrentHashMap<>();
 
@@ -73,8 +73,7 @@ class Application {
 
     @Bean
     FilterRegistrationBean<IdempotencyFilter> idempotency(HapaxClient client) {
-        var filter = IdempotencyFilter.builder().client(client).strict(true).caller(HttpServletRequest::getRemoteUser)
-                .route("/lax/{*rest}", route -> route.strict(false)).build();
+        var filter = IdempotencyFilter.builder().client(client).caller(HttpServletRequest::getRemoteUser).build();
         var registration = new FilterRegistrationBean<>(filter);
         registration.setDispatcherTypes(DispatcherType.REQUEST, DispatcherType.ASYNC);
         return registration;

@@ -24,11 +24,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.springframework.boot.SpringApplication;
 import org.springframework.context.ConfigurableApplicationContext;
-import org.springframework.transaction.support.TransactionTemplate;
 
 @Timeout(60)
 class SpringBootTest {
-    private static final List<String> MODES = List.of("/strict", "/lax");
     private static final HttpClient HTTP = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
     private static final Logger LOGGER = Logger.getLogger("hapax");
     private static final List<String> LOG = new CopyOnWriteArrayList<>();
@@ -75,69 +73,46 @@ class SpringBootTest {
 
     @Test
     void aPrincipalWithoutANameIsRefused() throws Exception {
-        for (String mode : MODES) {
-            assertEquals(List.of(400, 400, 0), twice(mode + "/charges?object", "object"));
-        }
+        assertEquals(List.of(400, 400, 0), twice("/shop/charges?object", "object"));
         assertEquals(1, logged("identity hash"));
     }
 
     @Test
-    void theTextOfAPrincipalGetsOneWarning() throws Exception {
-        for (String mode : MODES) {
-            assertEquals(List.of(201, 201, 1), twice(mode + "/charges?record", "record"));
-        }
-        assertEquals(1, logged("toString()"));
+    void soIsTheTextOfAPrincipal() throws Exception {
+        assertEquals(List.of(400, 400, 0), twice("/shop/charges?record", "record"));
     }
 
     @Test
     void aDeniedAsyncDispatchLeavesDoubt() throws Exception {
-        for (String mode : MODES) {
-            assertEquals(List.of(401, 409, 1), twice(mode + "/async", "name"));
-            assertTrue(record(mode + "/async").text("release_reason").orElseThrow().contains("outside the filter"));
-        }
+        assertEquals(List.of(401, 409, 1), twice("/shop/async", "name"));
+        assertTrue(record("/shop/async").text("release_reason").orElseThrow().contains("outside the filter"));
     }
 
     @Test
     void aPermittedOneIsReplayed() throws Exception {
-        for (String mode : MODES) {
-            assertEquals(List.of(201, 201, 1), twice(mode + "/permitted", "name"));
-        }
+        assertEquals(List.of(201, 201, 1), twice("/shop/permitted", "name"));
     }
 
     @Test
     void aForwardIsSentAndStored() throws Exception {
-        for (String mode : MODES) {
-            assertEquals(List.of(200, 200, 1), twice(mode + "/forward?receipt", "name"));
-            assertEquals("receipt", post(mode + "/forward?receipt", "name").body());
-        }
+        assertEquals(List.of(200, 200, 1), twice("/shop/forward?receipt", "name"));
+        assertEquals("receipt", post("/shop/forward?receipt", "name").body());
     }
 
     @Test
-    void aDeniedForwardLeavesDoubt() throws Exception {
-        for (String mode : MODES) {
-            assertEquals(List.of(403, 409, 1), twice(mode + "/forward?secret", "name"));
-        }
+    void aDeniedForwardDoesNotRelease() throws Exception {
+        assertEquals(List.of(403, 403, 1), twice("/shop/forward?secret", "name"));
     }
 
     @Test
     void aFailureAfterTheResponseIsNoSuccess() throws Exception {
-        for (String mode : MODES) {
-            assertEquals(List.of(500, 409, 1), twice(mode + "/intercepted", "name"));
-        }
+        assertEquals(List.of(500, 409, 1), twice("/shop/intercepted", "name"));
     }
 
     @Test
     void aPathWithoutAControllerReleasesUnlessOneHasForwardedToIt() throws Exception {
-        assertEquals(404, post("/strict/missing", "name").statusCode());
-        assertEquals("open", record("/strict/missing").text("state").orElseThrow());
-        assertEquals(List.of(404, 404, 1), twice("/strict/forward?missing", "name"));
-    }
-
-    @Test
-    void executeWarnsInsideATransaction() {
-        client.once("op", "outside", 1, Long.class).execute(execution -> 1L);
-        assertEquals(0, logged("open transaction"));
-        context.getBean(TransactionTemplate.class).execute(status -> client.once("op", "k", 1, Long.class).execute(it -> 1L));
-        assertEquals(1, logged("open transaction"));
+        assertEquals(404, post("/shop/missing", "name").statusCode());
+        assertEquals("open", record("/shop/missing").text("state").orElseThrow());
+        assertEquals(List.of(404, 404, 1), twice("/shop/forward?missing", "name"));
     }
 }

@@ -12,9 +12,14 @@ import hapax.spring.Idempotent;
 import hapax.spring.ParkedMessages;
 import java.io.IOException;
 import java.time.Duration;
+import java.time.Instant;
+import java.util.Date;
 import java.util.List;
+import java.util.Map;
 import java.util.UUID;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
+import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.common.serialization.Deserializer;
 import org.junit.jupiter.api.Tag;
@@ -29,9 +34,9 @@ import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
+import org.springframework.core.env.Environment;
 import org.springframework.kafka.annotation.KafkaListener;
 import org.springframework.kafka.core.KafkaTemplate;
-import org.springframework.kafka.listener.DefaultErrorHandler;
 
 @Tag("brokers")
 @Timeout(180)
@@ -77,22 +82,6 @@ class BrokersTest {
                 return work(key);
             });
         }
-    }
-
-    static class OwnHandler {
-        @Bean
-        DefaultErrorHandler handler() {
-            return new DefaultErrorHandler();
-        }
-
-        @KafkaListener(topics = "${name}")
-        public void unrelated(String text) {}
-    }
-
-    static class OfBatches {
-        @KafkaListener(topics = "${name}", batch = "true")
-        @Idempotent(operation = "op", key = "#keys[0]")
-        public void pay(List<String> keys) {}
     }
 
     private static int work(String key) {
@@ -165,6 +154,56 @@ class BrokersTest {
         settlesEachKind(app(WithExecute.class), "kafka");
     }
 
+    /** Kafka would delete an old record from a topic that it has created by itself. */
+    static class LongTopic {
+        @Bean
+        NewTopic topic(Environment environment) {
+            return new NewTopic(environment.getProperty("name"), 1, (short) 1).configs(Map.of("retention.ms", "-1"));
+        }
+    }
+
+    @SuppressWarnings("unchecked")
+    private void sendOld(ApplicationContext context, String broker) {
+        Instant time = Instant.now().minus(Duration.ofDays(30));
+        if (broker.equals("kafka")) {
+            context.getBean(KafkaTemplate.class).send(name, 0, time.toEpochMilli(), "one partition", name + "old").join();
+        } else {
+            context.getBean(RabbitTemplate.class).convertAndSend(name, (Object) (name + "old"), message -> {
+                message.getMessageProperties().setTimestamp(Date.from(time));
+                return message;
+            });
+        }
+    }
+
+    /** The key may have run and expired. Each copy comes to another tenant, in which the key has no record again. */
+    private void holdsAnOldMessageBack(Supplier<SpringApplicationBuilder> app, String broker) throws Exception {
+        try (var context = app.get().run()) {
+            sendOld(context, broker);
+            send(context, broker, "first");
+            Apps.until(() -> Apps.runs(name + "first") == 1);
+            assertEquals(List.of("in_doubt", 0), List.of(Apps.state(context, name + "old"), Apps.runs(name + "old")));
+        }
+        for (boolean isBacklog : List.of(false, true)) {
+            String startedAt = "hapax.consumers.started-at=" + (isBacklog ? Instant.now() : Instant.EPOCH);
+            try (var context = app.get().properties(startedAt).run()) {
+                assertEquals(1, context.getBean(broker + "ParkedMessages", ParkedMessages.class).resend(name));
+                send(context, broker, "after" + isBacklog);
+                Apps.until(() -> Apps.runs(name + "after" + isBacklog) == 1);
+                assertEquals(isBacklog ? 1 : 0, Apps.runs(name + "old"));
+            }
+        }
+    }
+
+    @Test
+    void aRecordFromBeforeTheMemoryRunsOnlyAsPartOfABacklog() throws Exception {
+        holdsAnOldMessageBack(() -> app(WithExecute.class, LongTopic.class), "kafka");
+    }
+
+    @Test
+    void soDoesAMessageOfRabbit() throws Exception {
+        holdsAnOldMessageBack(() -> app(OfRabbit.class), "rabbit");
+    }
+
     @Test
     void forOrderADoubtHoldsItsPartition() throws Exception {
         try (var context = app(OfKafka.class).properties("hapax.consumers.keep-order=true").run()) {
@@ -190,16 +229,5 @@ class BrokersTest {
             Apps.until(() -> Apps.runs(name + "last") == 1);
             assertEquals(1, admin.getQueueInfo(name + ".parked").getMessageCount());
         }
-    }
-
-    @Test
-    void theStartSaysWhatIsNotSafe() {
-        app(OfKafka.class, OfRabbit.class, OwnHandler.class).properties("spring.rabbitmq.listener.simple.retry.enabled=true")
-                .run().close();
-        assertEquals(List.of(1L, 1L, 0L), Stream.of("OfKafka.pay", "OfRabbit.pay", "unrelated")
-                .map(it -> Apps.logged(it + " may lose messages that fail, since the application's own")).toList());
-        Apps.assertDoesNotStart("listen to single records", app(OfBatches.class));
-        Apps.assertDoesNotStart("acknowledge mode AUTO",
-                app(OfRabbit.class).properties("spring.rabbitmq.listener.simple.acknowledge-mode=none"));
     }
 }

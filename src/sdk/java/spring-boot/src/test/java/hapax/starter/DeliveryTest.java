@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Test;
 
 class DeliveryTest {
     private static Delivery delivery(boolean keepsOrder) {
-        return new Delivery(new HapaxProperties.Consumers(Duration.ofMillis(10), keepsOrder));
+        return new Delivery(new HapaxProperties.Consumers(Duration.ofMillis(10), keepsOrder, null));
     }
 
     private static HapaxException refusal(String name, String outcome) {

@@ -2,6 +2,7 @@ package hapax.starter;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import hapax.internal.Check;
 import jakarta.servlet.Filter;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
@@ -13,6 +14,7 @@ import java.net.http.HttpResponse.BodyHandlers;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.Callable;
+import org.junit.jupiter.api.Assertions;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.springframework.beans.factory.annotation.Autowired;
@@ -20,6 +22,7 @@ import org.springframework.boot.WebApplicationType;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
+import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.security.config.annotation.web.builders.HttpSecurity;
 import org.springframework.security.web.SecurityFilterChain;
 import org.springframework.transaction.support.TransactionTemplate;
@@ -31,7 +34,7 @@ import org.springframework.web.bind.annotation.RestController;
 class FilterPlacementTest {
     private static final HttpClient HTTP = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
 
-    private final String key = UUID.randomUUID().toString();
+    private String key = UUID.randomUUID().toString();
 
     static class App {
         @Bean
@@ -61,12 +64,45 @@ class FilterPlacementTest {
             return Apps.run(key);
         }
 
+        @Autowired
+        JdbcTemplate database;
+
+        @PostMapping("/booked")
+        int book(@RequestHeader("Idempotency-Key") String key) {
+            database.execute("CREATE TEMPORARY TABLE bookings () ON COMMIT DROP");
+            return Apps.run(key);
+        }
+
         @PostMapping("/later")
         Callable<Integer> rollBack() {
             return () -> transaction.execute(status -> {
                 status.setRollbackOnly();
                 return 7;
             });
+        }
+    }
+
+    /** An earlier filter has the transaction, whose first commit fails if the request asks for that. */
+    static class Committing {
+        @Bean
+        Filter transactions(TransactionTemplate transaction) {
+            return (request, response, chain) -> transaction.executeWithoutResult(status -> {
+                Assertions.assertDoesNotThrow(() -> chain.doFilter(request, response));
+                String commit = request.getParameter("fails");
+                Check.that(commit == null || Apps.run(commit) > 1, "the commit fails");
+            });
+        }
+    }
+
+    @Test
+    void aRollbackInAnEarlierFilterIsNoSuccess() throws Exception {
+        try (var context = app().sources(Committing.class).properties("hapax.http.paths=/booked").run()) {
+            String failing = "/booked?fails=commit-" + key;
+            send(context, failing, "right");
+            assertEquals(List.of(409, 1), List.of(send(context, failing, "right"), Apps.runs(key)));
+            key = UUID.randomUUID().toString();
+            assertEquals(List.of(200, 200, 1),
+                    List.of(send(context, "/booked", "right"), send(context, "/booked", "right"), Apps.runs(key)));
         }
     }
 

@@ -30,11 +30,7 @@ import org.springframework.context.annotation.Lazy;
 import org.springframework.dao.DataAccessException;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.kafka.annotation.KafkaListener;
-import org.springframework.kafka.annotation.RetryableTopic;
 import org.springframework.kafka.core.KafkaTemplate;
-import org.springframework.scheduling.annotation.Async;
-import org.springframework.scheduling.annotation.EnableAsync;
-import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.transaction.annotation.Transactional;
 
 @Tag("brokers")
@@ -232,26 +228,6 @@ class ListenerWiringTest {
         }
     }
 
-    @EnableAsync
-    static class InAnotherThread {
-        @Autowired
-        Bank bank;
-
-        @Async
-        @KafkaListener(topics = "${name}")
-        public void pay(String key) {
-            bank.charge(key);
-        }
-    }
-
-    @EnableScheduling
-    static class WithRetryTopics {
-        @RetryableTopic
-        @KafkaListener(topics = "${name}")
-        @Idempotent(operation = "op", key = "#key")
-        public void pay(String key) {}
-    }
-
     static class Unprotected {
         @Autowired
         HapaxClient forOtherMethods;
@@ -289,11 +265,6 @@ class ListenerWiringTest {
             assertEquals(0, parked(context));
             assertEquals(1, context.getBean("kafkaParkedMessages", ParkedMessages.class).resend(name, Place.REVIEW));
         }
-    }
-
-    private void assertWarnsOf(Class<?> listener) {
-        app(listener).run().close();
-        assertEquals(1, Apps.logged(listener.getName() + ".pay may lose messages"));
     }
 
     @Test
@@ -359,16 +330,6 @@ class ListenerWiringTest {
             consume(context, "aborted");
             assertEquals(List.of("completed", 0L), List.of(Apps.state(context, name + "aborted"), parked(context)));
         }
-    }
-
-    @Test
-    void theStartWarnsOfAnAsyncListener() {
-        assertWarnsOf(InAnotherThread.class);
-    }
-
-    @Test
-    void theStartWarnsOfRetryTopics() {
-        assertWarnsOf(WithRetryTopics.class);
     }
 
     @Test

@@ -21,6 +21,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -87,6 +88,11 @@ class MethodsTest {
                 throw new NothingHappenedException("busy");
             }
             return (int) CurrentExecution.get().attempt();
+        }
+
+        @Idempotent(operation = "op", key = "#key", compare = "#order['ammount']")
+        public int misspelt(String key, Map<String, Integer> order) {
+            return Apps.run(key);
         }
 
         @Async
@@ -162,6 +168,12 @@ class MethodsTest {
             assertThrows(IllegalArgumentException.class, () -> service.pay(payment));
         }
         assertEquals(0, Apps.runs(key) + Apps.runs(" "));
+    }
+
+    @Test
+    void soDoesAComparisonOfNothing() {
+        assertThrows(IllegalArgumentException.class, () -> service.misspelt(key, Map.of("amount", 5)));
+        assertEquals(0, Apps.runs(key));
     }
 
     @Test

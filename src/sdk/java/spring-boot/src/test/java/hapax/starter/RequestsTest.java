@@ -15,6 +15,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -112,6 +114,25 @@ class RequestsTest {
             TransactionAspectSupport.currentTransactionStatus().setRollbackOnly();
         }
 
+        @PostMapping("/paid/futures")
+        CompletableFuture<Void> payWithFee(@RequestHeader("Idempotency-Key") String key) {
+            return CompletableFuture.allOf(CompletableFuture.failedFuture(new NothingHappenedException("no fee")),
+                    CompletableFuture.supplyAsync(() -> Apps.run(key)));
+        }
+
+        @PostMapping("/paid/callable")
+        Callable<Void> refuseLater(@RequestHeader("Idempotency-Key") String key) {
+            return () -> {
+                Apps.run(key);
+                throw new NothingHappenedException("busy");
+            };
+        }
+
+        @PostMapping("/newsletter")
+        String subscribe() {
+            return "subscribed";
+        }
+
         @PostMapping({"/paid/form", "/signup"})
         int form(@RequestHeader("Idempotency-Key") String key) {
             return Apps.run(key);
@@ -165,10 +186,16 @@ class RequestsTest {
     }
 
     @Test
+    void oneFutureDoesNotVouchForAnother() throws Exception {
+        assertEquals(List.of(500, 409, 1), twice("/paid/futures"));
+        assertEquals(List.of(500, 500, 2), twice("/paid/callable"));
+    }
+
+    @Test
     void afterTheBodyWasEnteredNoStatusReleases() throws Exception {
-        assertEquals(List.of(403, 409, 1), twice("/paid/denied", "X-Advice", "403"));
-        assertEquals(List.of(401, 409, 1), twice("/paid/upstream"));
-        assertEquals(List.of(401, 409, 1), twice("/paid/private"));
+        assertEquals(List.of(403, 403, 1), twice("/paid/denied", "X-Advice", "403"));
+        assertEquals(List.of(401, 401, 1), twice("/paid/upstream"));
+        assertEquals(List.of(401, 401, 1), twice("/paid/private"));
     }
 
     @Test
@@ -194,12 +221,17 @@ class RequestsTest {
     }
 
     @Test
-    void onlyChosenPathsNeedACallerWithAnId() throws Exception {
-        assertEquals(List.of(200, 200, 2), twice("/signup", "X-Role", "nobody"));
+    void aRequestNeedsACallerWithAnId() throws Exception {
         assertEquals(List.of(400, 200, 1), twice("/paid/nobody", "X-Role", "nobody"));
         assertEquals(List.of(400, 200, 1), twice("/paid/record", "X-Role", "record"));
         assertEquals(1, Apps.logged("caller is unknown"));
-        assertEquals(1, Apps.logged("has a key but passes"));
+    }
+
+    @Test
+    void anUnlistedPathNeedsNoKeyButHonoursOne() throws Exception {
+        assertEquals(List.of(200, 200, 1), twice("/signup"));
+        var anonymous = request("/newsletter").setHeader("X-Role", "nobody").POST(BodyPublishers.noBody());
+        assertEquals("subscribed", HTTP.send(anonymous.build(), BodyHandlers.ofString()).body());
     }
 
     @Test

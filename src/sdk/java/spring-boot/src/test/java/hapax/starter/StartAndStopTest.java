@@ -11,6 +11,7 @@ import org.junit.jupiter.api.Assertions;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.springframework.boot.autoconfigure.ssl.SslAutoConfiguration;
+import org.springframework.messaging.handler.annotation.Header;
 import org.springframework.web.context.request.async.DeferredResult;
 
 @Timeout(120)
@@ -71,6 +72,11 @@ class StartAndStopTest {
         }
     }
 
+    static class OnlyAHeader {
+        @Idempotent(operation = "op", key = "#id")
+        public void pay(@Header String id) {}
+    }
+
     static class Slow {
         @Idempotent(operation = "op", key = "#id", compare = "1")
         public void pay(String id, Runnable work) {
@@ -90,6 +96,7 @@ class StartAndStopTest {
         Apps.assertDoesNotStart("needs recoverAfter", Apps.bare(NoTime.class));
         Apps.assertDoesNotStart("not a time such as", Apps.bare(NoUnit.class));
         Apps.assertDoesNotStart("cannot rebuild", Apps.bare(NoCodec.class));
+        Apps.assertDoesNotStart("no argument to compare", Apps.bare(OnlyAHeader.class));
     }
 
     @Test

@@ -44,6 +44,10 @@ class TransactionsTest {
         @Transactional
         @Idempotent(operation = "op", key = "#key", compare = "1", retryable = IOException.class)
         public int charge(String key, Step then) throws IOException {
+            return insert(key, then);
+        }
+
+        private static int insert(String key, Step then) throws IOException {
             database.update("INSERT INTO rows VALUES (?)", key);
             then.run();
             return 7;
@@ -52,13 +56,13 @@ class TransactionsTest {
         @Transactional
         @Idempotent(operation = "op", key = "#key", compare = "1", onlyDatabase = true)
         public int book(String key, Step then) throws IOException {
-            return charge(key, then);
+            return insert(key, then);
         }
 
         @Transactional(propagation = Propagation.REQUIRES_NEW)
         @Idempotent(operation = "op", key = "#key", onlyDatabase = true)
         public void bookApart(String key) throws IOException {
-            charge(key, () -> {});
+            insert(key, () -> {});
         }
 
         @Transactional(propagation = Propagation.MANDATORY)
@@ -67,7 +71,7 @@ class TransactionsTest {
 
         @Idempotent(operation = "op", key = "#key", onlyDatabase = true)
         public void lacksTransaction(String key) throws IOException {
-            charge(key, () -> {});
+            insert(key, () -> {});
         }
 
         @Idempotent(operation = "op", key = "#key", compare = "1")

@@ -2,6 +2,7 @@ package hapax.spring;
 
 import hapax.ClientBuilder;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import org.springframework.boot.context.properties.ConfigurationProperties;
 import org.springframework.boot.context.properties.bind.DefaultValue;
@@ -29,6 +30,7 @@ public record HapaxProperties(List<String> nodes, String tenant, String security
      *
      * @param retryFor how long a message whose work fails is tried before it is parked
      * @param keepOrder whether a message whose key is in doubt waits for the verdict, and all after it too
+     * @param startedAt when these listeners first ran, if they began on an old backlog: no message can have run before that
      */
-    public record Consumers(@DefaultValue("5m") Duration retryFor, boolean keepOrder) {}
+    public record Consumers(@DefaultValue("5m") Duration retryFor, boolean keepOrder, Instant startedAt) {}
 }

@@ -10,7 +10,8 @@ import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
 
 /**
- * Runs a bean's method once per key, and returns the first result to every later call. A call through {@code this} is not seen.
+ * Runs a bean's method once per key, and returns the first result to every later call.
+ * No proxy sees a call through {@code this}, so a bean that has one does not start.
  *
  * <p>Expressions are SpEL, with the parameters as {@code #name} or {@code #p0}, and beans as {@code @name}. Times are written like
  * {@code 15m}. Times and the operation may hold placeholders of properties.

@@ -1,9 +1,9 @@
 package hapax.spring.consumer;
 
 import hapax.internal.Lazy;
-import hapax.internal.Log;
 import hapax.spring.HapaxProperties;
 import hapax.spring.ParkedMessages;
+import hapax.spring.ParksMessages;
 import hapax.spring.method.IdempotentAdvisor;
 import hapax.spring.method.Libraries;
 import java.lang.reflect.Method;
@@ -85,7 +85,7 @@ abstract class Containers implements BeanPostProcessor {
     }
 
     /**
-     * Decides for a listener, and warns of one that uses Hapax and is not safe.
+     * Decides for a listener, and refuses one that uses Hapax and may lose messages.
      *
      * @param method null if the whole class listens
      * @param obstacle what no error handler could make safe, with its remedy; or null
@@ -108,15 +108,16 @@ abstract class Containers implements BeanPostProcessor {
         if (has.test(Async.class.getName()) || handlers.stream().map(Method::getReturnType).anyMatch(Lazy::includes)) {
             danger = "it returns before its work is over: raise its concurrency instead";
         } else if (hasOwnHandler || has.test("org.springframework.kafka.annotation.RetryableTopic")) {
-            danger = "the application's own error handler takes over";
+            danger = "the application's own error handler or retries take over: remove them";
         }
         if (danger == null) {
             return annotated.size() == handlers.size() ? Scope.ALL : Scope.CALLS;
         }
 
-        if (!annotated.isEmpty() || dependsOnHapax(bean)) {
+        if (!has.test(ParksMessages.class.getName()) && (!annotated.isEmpty() || dependsOnHapax(bean))) {
             String name = type.getName() + (method == null ? "" : "." + method.getName());
-            Log.warningOnce("the listener " + name + " may lose messages that fail, since " + danger);
+            throw new IllegalStateException("the listener " + name + " may lose messages that fail, since " + danger
+                    + ". If it keeps each failed message itself, declare that with @ParksMessages");
         }
         return Scope.NONE;
     }

@@ -37,6 +37,7 @@ final class KafkaContainers extends Containers {
         Method method = listener instanceof MultiMethodKafkaListenerEndpoint ? null : listener.getMethod();
         boolean hasOwnHandler = container.getCommonErrorHandler() != null || hasErrorHandler(listener);
         Scope scope = scopeOf(listener.getBean(), method, obstacle(container.getContainerProperties(), config), hasOwnHandler);
+        KafkaTimes.add(container, properties().consumers());
         if (scope != Scope.NONE) {
             var parking = new KafkaParking(config);
             listener.getTopics().forEach(topic -> parkings.put(topic, parking));

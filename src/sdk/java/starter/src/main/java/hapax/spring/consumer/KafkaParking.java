@@ -59,6 +59,7 @@ final class KafkaParking implements ParkedMessages {
             var record = consumer.poll(CALL_TIMEOUT).records(partition).stream().filter(it -> it.offset() == offset).findAny()
                     .orElseThrow(() -> new IOException("the broker has not sent the record again"));
 
+            keepTime(record);
             record.headers().add(Delivery.REASON_HEADER, reason.getBytes(UTF_8))
                     .add(PARTITION_HEADER, Integer.toString(partition.partition()).getBytes(UTF_8));
             await(producer.send(copy(record, parked, null)));
@@ -101,6 +102,7 @@ final class KafkaParking implements ParkedMessages {
     private static int sendBack(List<ConsumerRecord<byte[], byte[]>> records, Producer<byte[], byte[]> producer, String topic)
             throws IOException, InterruptedException {
         for (var record : records) {
+            keepTime(record);
             Header origin = record.headers().lastHeader(PARTITION_HEADER);
             record.headers().remove(PARTITION_HEADER).remove(Delivery.REASON_HEADER);
             await(producer.send(copy(record, topic, origin == null ? null : Integer.valueOf(new String(origin.value(), UTF_8)))));
@@ -108,7 +110,12 @@ final class KafkaParking implements ParkedMessages {
         return records.size();
     }
 
-    /** It gets a new time: with its own, the topic's retention could remove it before it is read. */
+    private static void keepTime(ConsumerRecord<?, ?> record) {
+        KafkaTimes.of(record).ifPresent(time ->
+                record.headers().remove(MessageTimes.HEADER).add(MessageTimes.HEADER, Long.toString(time).getBytes(UTF_8)));
+    }
+
+    /** It gets a new time: with its own, the topic's retention could remove it before it is read. A header has that. */
     private static ProducerRecord<byte[], byte[]> copy(ConsumerRecord<byte[], byte[]> record, String topic, Integer partition) {
         return new ProducerRecord<>(topic, partition, record.key(), record.value(), record.headers());
     }

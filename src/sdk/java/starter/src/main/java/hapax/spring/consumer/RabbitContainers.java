@@ -36,6 +36,7 @@ final class RabbitContainers extends Containers {
 
         Method method = listener instanceof MultiMethodRabbitListenerEndpoint ? null : listener.getMethod();
         Scope scope = scopeOf(listener.getBean(), method, obstacle(listener, container), hasOwnHandler);
+        RabbitTimes.add(container, chain, properties().consumers());
         if (scope != Scope.NONE) {
             var parking = new RabbitParking(container.getConnectionFactory());
             Stream.of(container.getQueueNames()).forEach(queue -> parkings.put(queue, parking));
@@ -64,7 +65,9 @@ final class RabbitContainers extends Containers {
         public void onMessage(Message message, Channel channel) throws Exception {
             var delivery = new Delivery(options);
             String name = "a message of " + message.getMessageProperties().getConsumerQueue();
-            Settling.Park park = (place, reason) -> parking.park(message, place, reason);
+            // RabbitMQ dates no message by default. Its first claim cannot be much older than its first delivery.
+            long queuedAtMs = RabbitTimes.of(message.getMessageProperties()).orElseGet(System::currentTimeMillis);
+            Settling.Park park = (place, reason) -> parking.park(message, place, reason, queuedAtMs);
             BooleanSupplier isRunning = () -> container.isActive() && channel.isOpen() && !Thread.currentThread().isInterrupted();
 
             do {

@@ -29,8 +29,9 @@ final class RabbitParking implements ParkedMessages {
         this.connections = connections;
     }
 
-    void park(Message message, Place place, String reason) throws IOException, InterruptedException {
+    void park(Message message, Place place, String reason, long queuedAtMs) throws IOException, InterruptedException {
         String parked = place.of(message.getMessageProperties().getConsumerQueue());
+        message.getMessageProperties().setHeader(MessageTimes.HEADER, Long.toString(queuedAtMs));
         var properties = new DefaultMessagePropertiesConverter().fromMessageProperties(message.getMessageProperties(), "UTF-8");
         try (var connection = connections.createConnection(); var channel = connection.getDelegate().createChannel()) {
             if (!exists(connection.getDelegate(), parked)) {

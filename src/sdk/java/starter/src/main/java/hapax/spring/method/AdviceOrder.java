@@ -3,6 +3,7 @@ package hapax.spring.method;
 import java.lang.reflect.Method;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.springframework.aop.Advisor;
 import org.springframework.aop.PointcutAdvisor;
@@ -28,7 +29,9 @@ final class AdviceOrder implements SmartInstantiationAwareBeanPostProcessor {
     @Override
     public Object postProcessBeforeInitialization(Object bean, String name) {
         if (!(bean instanceof Advised)) {
-            IdempotentAdvisor.methodsOf(bean.getClass()).forEach(method -> claim.describe(method, bean.getClass()));
+            Set<Method> methods = IdempotentAdvisor.methodsOf(bean.getClass());
+            methods.forEach(method -> claim.describe(method, bean.getClass()));
+            SelfCalls.refuse(bean.getClass(), methods);
         }
         return bean;
     }

@@ -97,6 +97,7 @@ public final class IdempotentAdvisor extends StaticMethodMatcherPointcut impleme
 
             order.postProcessAfterInitialization(bean, name); // It may be older than the post-processors.
             Class<?> type = ClassUtils.getUserClass(AopProxyUtils.ultimateTargetClass(bean));
+            SelfCalls.refuse(type, methodsOf(type));
             for (Method method : methodsOf(type)) {
                 try {
                     client.get().core().codec().check(describe(method, type).result.type());

@@ -17,6 +17,7 @@ import java.time.temporal.TemporalAccessor;
 import java.util.ArrayList;
 import java.util.Date;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Function;
 import java.util.regex.Pattern;
@@ -77,6 +78,9 @@ final class IdempotentMethod {
         compared = Stream.of(annotation.compare()).map(text -> expressions.value("compare", text)).toList();
         payloads = compared.isEmpty() ? Payloads.of(method) : List.of();
 
+        Check.that(!compared.isEmpty() || !payloads.isEmpty(),
+                "it has no argument to compare: name what counts in compare, or write compare = \"{}\" if nothing does");
+
         Duration after = duration(annotation.recoverAfter(), beans);
         lookup = given(annotation.recover()).map(name -> Lookup.find(name, method, owner, result, after));
         Check.that(after == null || lookup.isPresent(), "recoverAfter needs recover");
@@ -110,7 +114,7 @@ final class IdempotentMethod {
     Once<Object> once(HapaxClient client, MethodInvocation call) {
         Once<Object> once;
         try {
-            once = ofArguments(client, call.getArguments()).strict(true);
+            once = ofArguments(client, call.getArguments());
         } catch (IllegalArgumentException | ExpressionException | DateTimeException e) {
             throw new InvalidCallException(operation, e);
         }
@@ -134,9 +138,12 @@ final class IdempotentMethod {
 
         var parts = new ArrayList<Object>();
         compared.forEach(it -> parts.add(it.apply(context)));
+        Check.that(compared.isEmpty() || parts.stream().anyMatch(Objects::nonNull),
+                "compare gives only null, so every call with this key would count as the same: check its spelling");
         payloads.forEach(it -> parts.add(it.apply(arguments)));
 
-        Once<Object> once = owner.once(operation, claimed, parts.size() == 1 ? parts.get(0) : parts, TypeRef.of(result.type()));
+        Object request = parts.size() == 1 ? Optional.ofNullable(parts.get(0)).orElse(Optional.empty()) : parts;
+        Once<Object> once = owner.once(operation, claimed, request, TypeRef.of(result.type()));
         firstSent.ifPresent(it -> once.firstSent(instant(it.apply(context))));
         return once;
     }

@@ -27,7 +27,7 @@ public final class ResponseCodec implements Codec {
         return new ResponseCodec(inner);
     }
 
-    /** Whether its status leaves doubt, as under a strict filter. */
+    /** Whether its status leaves doubt, as under the filter. */
     static boolean isFailure(Object response) {
         int status = response instanceof ResponseEntity<?> it ? it.getStatusCode().value() : 0;
         return status >= 500 || status == 408 || status == 429;

@@ -1,5 +1,6 @@
 package hapax.spring.transaction;
 
+import hapax.internal.spring.PostgreSql;
 import java.util.ArrayList;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.core.PriorityOrdered;

@@ -5,6 +5,7 @@ import hapax.UnrecordedException;
 import hapax.internal.Lease;
 import hapax.internal.Replies;
 import hapax.internal.Supervisor;
+import hapax.internal.spring.OuterTransaction;
 
 /** Ends the claim of one call by its {@link Verdict}: at once, or when the transaction that the method has joined ends. */
 public final class TransactionSupervisor implements Supervisor {

@@ -1,6 +1,7 @@
 package hapax.spring.transaction;
 
 import hapax.internal.Lazy;
+import hapax.internal.spring.OuterTransaction;
 import java.lang.reflect.Method;
 import java.sql.SQLException;
 import java.util.ArrayList;

@@ -3,8 +3,6 @@ package hapax.spring.web;
 import hapax.internal.Log;
 import hapax.internal.Progress;
 import hapax.internal.Progress.Stage;
-import hapax.servlet.IdempotencyFilter;
-import hapax.spring.Idempotent;
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
@@ -25,7 +23,6 @@ final class Dispatches implements AsyncHandlerInterceptor, HandlerExceptionResol
     @Override
     public boolean preHandle(HttpServletRequest request, HttpServletResponse response, Object handler) {
         if (!(request.getAttribute(Progress.ATTRIBUTE) instanceof Progress progress)) {
-            warnOfIgnoredKey(request, handler);
             return true;
         }
 
@@ -40,15 +37,6 @@ final class Dispatches implements AsyncHandlerInterceptor, HandlerExceptionResol
                     + "its class is final, has final, @Async or annotated private methods, or has an aspect around it");
         }
         return true;
-    }
-
-    /** A misspelt path protects nothing. */
-    private static void warnOfIgnoredKey(HttpServletRequest request, Object handler) {
-        if (isFirst(request) && request.getMethod().equals("POST") && request.getHeader("Idempotency-Key") != null
-                && IdempotencyFilter.execution(request).isEmpty()
-                && handler instanceof HandlerMethod method && !method.hasMethodAnnotation(Idempotent.class)) {
-            Log.warningOnce("a request for " + method + " has a key but passes the filter: is its path in hapax.http.paths?");
-        }
     }
 
     /** Without a handler, as for a wrong Content-Type, no interceptor is called. */

@@ -24,7 +24,7 @@ import org.springframework.core.env.Environment;
 import org.springframework.core.type.AnnotatedTypeMetadata;
 import org.springframework.web.servlet.handler.MappedInterceptor;
 
-/** Protects the paths of Spring MVC that the application chooses. Without one, it adds nothing. */
+/** Protects the chosen paths of Spring MVC, and any other request that brings a key. Without a chosen path, it adds nothing. */
 @Configuration(proxyBeanMethods = false)
 @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.SERVLET)
 @ConditionalOnClass(name = "org.springframework.web.servlet.DispatcherServlet")
@@ -34,8 +34,8 @@ public class WebConfiguration {
     @Bean
     WatchingFilter hapaxFilter(HapaxClient client, HapaxProperties properties, Environment environment,
             ObjectProvider<IdempotencyFilterCustomizer> customizers) {
-        FilterBuilder builder = IdempotencyFilter.builder().client(client).strict(true)
-                .caller(HttpServletRequest::getRemoteUser).callerMustBeId(true).ignoreFields("_csrf");
+        FilterBuilder builder = IdempotencyFilter.builder().client(client)
+                .caller(HttpServletRequest::getRemoteUser).ignoreFields("_csrf");
         if (properties.http().oneCaller()) {
             builder.oneCaller();
         }
@@ -45,7 +45,7 @@ public class WebConfiguration {
         for (String path : properties.http().paths()) {
             builder.route(path.startsWith(servlet + "/") ? path : servlet + path, route -> {});
         }
-        return new WatchingFilter(builder.exempt("/{*rest}").build());
+        return new WatchingFilter(builder.buildForRoutes());
     }
 
     @Bean

@@ -1,4 +1,4 @@
-package hapax.spring.transaction;
+package hapax.internal.spring;
 
 import java.lang.reflect.Method;
 import java.sql.Connection;
@@ -9,7 +9,7 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 import org.springframework.util.ClassUtils;
 
 /** After a failed statement, PostgreSQL answers a commit with a rollback, and its driver reports no error. */
-final class PostgreSql {
+public final class PostgreSql {
     private static final String DRIVER = "org.postgresql.core.BaseConnection";
     private static final ClassLoader LOADER = PostgreSql.class.getClassLoader();
     private static final Method STATE = ClassUtils.isPresent(DRIVER, LOADER)
@@ -19,7 +19,7 @@ final class PostgreSql {
     private PostgreSql() {}
 
     /** Whether that will happen to this thread's transaction. With several connections, it is not known which one commits. */
-    static boolean isAborted() {
+    public static boolean isAborted() {
         if (STATE == null) {
             return false;
         }

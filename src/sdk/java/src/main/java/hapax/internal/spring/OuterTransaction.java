@@ -1,20 +1,17 @@
-package hapax.spring.transaction;
+package hapax.internal.spring;
 
 import hapax.UnrecordedException;
 import hapax.internal.Replies;
+import hapax.internal.Transactions.Waiter;
 import java.util.Collections;
 import java.util.IdentityHashMap;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 
-/** A transaction that was open before a method, and that ends after it. */
-final class OuterTransaction implements TransactionSynchronization {
-    /** Gets its end. Both are true if the answer to its commit was lost. */
-    interface Waiter {
-        void ended(boolean mayHaveCommitted, boolean lacksCommit);
-    }
-
+/** A transaction that was open before some work, and that ends after it. */
+public final class OuterTransaction implements TransactionSynchronization {
     private final Waiter waiter;
     private final Set<Object> laterSavepoints = Collections.newSetFromMap(new IdentityHashMap<>());
     private boolean isCommitting;
@@ -24,17 +21,22 @@ final class OuterTransaction implements TransactionSynchronization {
         this.waiter = waiter;
     }
 
-    static boolean exists() {
+    public static boolean exists() {
         return TransactionSynchronizationManager.isActualTransactionActive();
     }
 
-    static boolean writes() {
+    public static boolean writes() {
         return exists() && TransactionSynchronizationManager.isSynchronizationActive()
                 && !TransactionSynchronizationManager.isCurrentTransactionReadOnly();
     }
 
-    static void await(Waiter waiter) {
+    public static void await(Waiter waiter) {
         TransactionSynchronizationManager.registerSynchronization(new OuterTransaction(waiter));
+    }
+
+    static Stream<Waiter> waiters() {
+        return !writes() ? Stream.empty() : TransactionSynchronizationManager.getSynchronizations().stream()
+                .flatMap(it -> it instanceof OuterTransaction outer && !outer.isUndone ? Stream.of(outer.waiter) : Stream.empty());
     }
 
     @Override
