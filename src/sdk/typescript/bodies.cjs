@@ -10,7 +10,7 @@ const { Forms } = require("./forms.cjs");
 const { Raw, write } = require("./json.cjs");
 const { textOf } = require("./options.cjs");
 const { firstSentMembers } = require("./first-sent.cjs");
-const { requestMembers } = require("./requests.cjs");
+const { checkCompared, requestMembers } = require("./requests.cjs");
 const { packCheckpoint, packResult, resultMembers } = require("./results.cjs");
 const { revisionMembers } = require("./revisions.cjs");
 
@@ -27,10 +27,12 @@ const WAIT_MS_MAX = 60_000;
 async function bodyOf(verb, members) {
   const body = { ...members };
   if (verb === "claim") Object.assign(body, { nonce: body.nonce ?? randomUUID() }, revisionMembers(body), firstSentMembers(body));
+  if (verb === "claim" && body.request !== undefined) checkCompared(body);
   if (verb === "release" && body.reason !== undefined && body.reason !== null) body.reason = fitReason(body.reason);
   if (body.checkpoint !== undefined && !(body.checkpoint instanceof Uint8Array)) body.checkpoint = new Raw(packCheckpoint(body.checkpoint));
   const [request, result] = await Promise.all([requestMembers(body), body.result === undefined ? undefined : packResult(body.result)]);
   Object.assign(body, { request: undefined }, request, result && resultMembers(result, body.metadata));
+  if (verb !== "claim") body.types = members.types; // Only a claim compares them.
   for (const name of ["key", "result", "checkpoint"]) {
     if (!(body[name] instanceof Uint8Array)) continue;
     body[name] = Buffer.from(body[name]).toString("base64");

@@ -6,10 +6,12 @@
  */
 "use strict";
 const { createHash } = require("./builtins.cjs").crypto;
+const { withAdvice } = require("./advice.cjs");
 const { Batches } = require("./batch.cjs");
 const { bodyOf } = require("./bodies.cjs");
 const { notFromNode } = require("./diagnosis.cjs");
 const { Failover } = require("./failover.cjs");
+const { noteClaim } = require("./inner-claims.cjs");
 const { parse } = require("./json.cjs");
 const { warnOnce } = require("./log.cjs");
 const { checkDuration, demand } = require("./options.cjs");
@@ -49,6 +51,7 @@ const KINDS = {
   too_old: Spent,
   fenced: LostLease,
   ended: Unavailable,
+  unavailable: Unavailable,
   superseded: Superseded,
   revision_conflict: RevisionConflict,
 };
@@ -75,7 +78,7 @@ class Calls {
    * }} [options]
    */
   constructor(options = {}) {
-    reportIgnored(options);
+    checkNames(options);
     let { nodes, security } = options;
     const { tenant = process.env.HAPAX_TENANT || "default", timeout_ms = 10_000, open = false, traceparent } = options;
     security ??= process.env.HAPAX_SECURITY_DIR;
@@ -104,6 +107,7 @@ class Calls {
   async call(verb, operation, key, { timeout_ms = this._timeout, tenant = this._tenant, traceparent, ...given } = {}) {
     const { _sends: sends, _alone: isAlone, ...members } = given;
     checkDuration("timeout_ms", timeout_ms);
+    if (verb === "claim") noteClaim();
     const parent = this._traceOf({ traceparent, trace: members.trace });
     const { text, hold } = await bodyOf(verb, { tenant, operation, key, ...members });
     return this._ask(`/v1/${verb}`, text, timeout_ms, hold, parent, { verb: isAlone || hold > 0 ? undefined : verb, sends });
@@ -129,7 +133,7 @@ class Calls {
   }
 
   /**
-   * With `verb`, the first try may go in a batch. A call with `sends` is counted there, and is not repeated after `version`.
+   * With `verb`, the first try may go in a batch. A call with `sends` is counted there.
    * @internal @param {string} path @param {string | undefined | ((holdLeft: number) => string)} body
    * @param {number} timeout @param {number} [hold] @param {string | null} [traceparent]
    * @param {{ verb?: string, sends?: Sends }} [options]
@@ -151,13 +155,11 @@ class Calls {
       const part = call && (await counted(() => this.#batches.send({ ...call, node, signal })));
       signal.throwIfAborted();
       const alone = () => this.#request(node, path, holdLeft < hold ? text(holdLeft) : first, signal, traceparent);
-      const reply = fromNode(part && !part.isLeftOut ? part : await counted(alone));
-      const hasFallback = sends || path === "/v1/resolve";
-      return hasFallback && reply.answer.reply === "version" && reply.answer.definite ? { ...reply, status: FINAL } : reply;
+      return fromNode(part && !part.isLeftOut ? part : await counted(alone));
     };
     const { status, answer } = await this.#failover.ask(send, timeout, hold);
     if (status < 400 || answer.reply === "replayed") return answer; // A refusal is replayed with a status that says: stop.
-    throw new (KINDS[answer.reply] ?? HapaxError)(answer);
+    throw new (KINDS[answer.reply] ?? HapaxError)(withAdvice(answer));
   }
 
   /**
@@ -174,14 +176,14 @@ class Calls {
       const request = () => this.#request(node, `/v1/http/${verb}`, body, signal, traceparent);
       const reply = fromNode(await (sends ? sends.count(request) : request()));
       if (!["unavailable", "deadline"].includes(reply.answer.reply)) obstacle = reply.answer;
-      if (reply.answer.reply === "not_found") throw new Error(`${this._nodes[node]} is too old for middleware: upgrade it`);
-      return sends && reply.answer.reply === "version" && reply.answer.definite ? { ...reply, status: FINAL } : reply;
+      return reply;
     };
     const { status, answer } = await this.#failover.ask(send, timeout_ms, wait_ms).catch((error) => {
       throw new Unavailable({ ...error.answer, obstacle });
     });
+    for (const text of answer.warnings ?? []) warnOnce(`${members.operation}: ${text}`);
     if (status < 400 || (verb !== "resolve" && answer.http)) return answer;
-    throw new HapaxError(answer);
+    throw new HapaxError(withAdvice(answer));
   }
 
   /**
@@ -196,14 +198,12 @@ class Calls {
   }
 }
 
-/** Such a client would use the default cluster or tenant. Released programs must not throw. @param {unknown} options @returns {void} */
-function reportIgnored(options) {
-  if (typeof options !== "object" || Array.isArray(options) || options instanceof URL) {
-    return warnOnce("new Client ignores an argument that is not an object of options: write new Client({ nodes })");
-  }
-  for (const name of Object.keys(options ?? {})) {
-    if (!OPTIONS.includes(name)) warnOnce(`new Client ignores ${name}: its options are ${OPTIONS.join(", ")}`);
-  }
+/** Such a client would use the default cluster or tenant. @param {unknown} options @returns {void} */
+function checkNames(options) {
+  const isObject = typeof options === "object" && !Array.isArray(options) && !(options instanceof URL);
+  demand(isObject, "the argument of new Client", "an object of options: write new Client({ nodes })");
+  const unknown = Object.keys(options ?? {}).find((name) => !OPTIONS.includes(name));
+  if (unknown !== undefined) throw new TypeError(`${unknown} is not an option of new Client, which has ${OPTIONS.join(", ")}`);
 }
 
 /** @param {string | null} traceparent */
@@ -218,7 +218,9 @@ async function plain(url, body, signal, headers) {
 /** @param {Reply} reply @returns {Reply} */
 function fromNode(reply) {
   if (!reply.answer.reply) throw notFromNode(reply.status);
-  return reply;
+  // Every node knows of a gap, and only an operator ends it.
+  const isInGap = reply.answer.reply === "unavailable" && reply.answer.field === "gap";
+  return isInGap ? { ...reply, status: FINAL } : reply;
 }
 
 /** @param {string} node @returns {string} */

@@ -4,14 +4,15 @@ const { Calls, now } = require("./calls.cjs");
 const { HapaxError, InDoubt, InFlight, LostLease, Rejected, Spent, TryAgain, Unrecorded } = require("./errors.cjs");
 const { NothingHappened, Reject } = require("./errors.cjs");
 const { firstSentMembers } = require("./first-sent.cjs");
-const { ofEveryStep } = require("./joined.cjs");
+const { awaitWork, isOfOneStep, ofEveryStep } = require("./joined.cjs");
 const { Unfinished, finish } = require("./lazy.cjs");
 const { Claimant, Marks } = require("./marking.cjs");
 const { addressOf, asHolder, isHeldByCaller } = require("./nesting.cjs");
 const { checkOptions, demand, textOf } = require("./options.cjs");
+const { queuedAtMembers } = require("./queued-at.cjs");
 const { reconcile } = require("./reconcile.cjs");
 const { isDue, recover, resultStore } = require("./recover.cjs");
-const { requestMembers } = require("./requests.cjs");
+const { checkCompared, requestMembers } = require("./requests.cjs");
 const { resultOf } = require("./results.cjs");
 const { revisionMembers } = require("./revisions.cjs");
 const { Run } = require("./run.cjs");
@@ -35,12 +36,14 @@ const { Run } = require("./run.cjs");
  * - `revision`: makes the key name an entity that only moves forwards. A revision that it has passed throws `Superseded`.
  * - `expect`: the revision that the entity must be at, else `RevisionConflict`; null for any.
  * - `first_sent`: the time of the first attempt, the same for every retry. `first_sent_from: "key"` takes it from the key.
+ * - `queued_at`: a broker's timestamp of the message; null for none. One that is older than the memory of keys is in doubt.
  * @template {any[]} [A=any[]]
  * @typedef {{
  *   recover?: (this: any, doubt: Doubt, ...args: A) => unknown, recover_after_ms?: number,
  *   revision?: Revision | ((this: any, ...args: A) => Revision),
  *   expect?: Revision | null | ((this: any, ...args: A) => Revision | null),
  *   first_sent?: Time | ((this: any, ...args: A) => Time), first_sent_from?: "key",
+ *   queued_at?: Time | null | ((this: any, ...args: A) => Time | null),
  *   wait_ms?: number, mark?: boolean, rejected?: Function[], retryable?: Retryable | readonly Retryable[], retention_ms?: number,
  *   encode?: (result: any) => unknown, decode?: (stored: any) => unknown, [x: string]: unknown
  * }} Options
@@ -75,13 +78,14 @@ class Client extends Calls {
     const { mark, hooks } = checked;
     // The work may change what it was given, and the calls that follow must still name the same record.
     const claim = { ...checked.claim, operation, key: key instanceof Uint8Array ? new Uint8Array(key) : key };
-    Object.assign(claim, revisionMembers(claim), firstSentMembers(claim));
+    Object.assign(claim, revisionMembers(claim), firstSentMembers(claim), queuedAtMembers(claim));
+    checkCompared({ ...claim, request });
     // Timers make some of them, so the trace is decided here.
     Object.assign(claim, { request: undefined, traceparent: this._traceOf(claim) }, await requestMembers({ ...claim, request }));
     const address = addressOf(claim, this._tenant);
     const run = await (isHeldByCaller(address) ? this.#acquireNested(claim, mark) : this.#acquireOrRecover(claim, checked));
     if (!(run instanceof Run)) return hooks.decode ? { ...run, value: await hooks.decode(run.value) } : run;
-    const running = perform(run, () => asHolder(address, async () => finish(await work(run))), checked);
+    const running = perform(run, () => asHolder(address, () => awaitWork(async () => finish(await work(run)))), checked);
     this.#running.set(running, address);
     return running.finally(() => this.#running.delete(running));
   }
@@ -180,8 +184,13 @@ async function perform(run, work, options) {
  * @param {Run} run @param {any} error @param {Checked} options @returns {Promise<unknown>}
  */
 async function endFailed(run, error, { isRejected, isRetryable, retention_ms }) {
-  if (error instanceof Unfinished) {
-    while (error instanceof Unfinished) error = error.cause;
+  const isOfPart = error instanceof Unfinished;
+  while (error instanceof Unfinished) error = error.cause;
+  let reason = `the work threw ${error?.constructor?.name ?? "nothing"}`; // Not its message, which may hold secrets.
+  if (isOfPart) {
+    reason += " in a part of its result";
+  } else if (isOfOneStep(error)) {
+    reason += " in one step of Promise.all";
   } else if (error instanceof NothingHappened) {
     await run._release(error.message, true);
     return new TryAgain({ reply: "try_again", detail: textOf(error.message) }, undefined, error);
@@ -193,7 +202,7 @@ async function endFailed(run, error, { isRejected, isRetryable, retention_ms }) 
     await run._release("the work threw a retryable error", true);
     return error;
   }
-  await run._release(`the work threw ${error?.constructor?.name ?? "nothing"}`); // Not its message, which may hold secrets.
+  await run._release(reason);
   if (!(error instanceof HapaxError)) return error; // That of another call must not pass for the end of this one.
   return new Unrecorded({ reply: "unrecorded", detail: `the work threw ${error}` }, undefined, error);
 }
@@ -218,14 +227,14 @@ function setDefaultClient(client) {
 }
 
 /**
- * A function whose calls run once per key. `key` and `request` are called with its arguments; `work` is given the run before
- * them. `revision`, `expect`, `tenant`, `value`, `trace`, `label`, `first_sent` and `first_sent_ms` may be functions of the
- * arguments, too. All of them get the caller's `this`, as does `recover`, which is given the doubt before the arguments. The other
- * options are those of `execute`.
+ * A function whose calls run once per key. `key` is called with its arguments; `work` is given the run before them. All arguments
+ * are compared, unless `request` chooses. `revision`, `expect`, `tenant`, `value`, `trace`, `label`, `queued_at`, `first_sent` and
+ * `first_sent_ms` may be functions of the arguments, too. All of them get the caller's `this`, as does `recover`, which is given
+ * the doubt before the arguments. The other options are those of `execute`.
  * @template {any[]} A @template T
  * @param {string} operation
  * @param {Options<A> & {
- *   key: (this: any, ...args: A) => Key, request: (this: any, ...args: A) => unknown, client?: Client,
+ *   key: (this: any, ...args: A) => Key, request?: (this: any, ...args: A) => unknown, client?: Client,
  *   tenant?: PerCall<A>, value?: PerCall<A>, trace?: PerCall<A>, label?: PerCall<A>, first_sent_ms?: PerCall<A>
  * }} options
  * @param {(this: any, run: Run, ...args: A) => T | Promise<T>} work @returns {(...args: A) => Promise<T>}
@@ -242,15 +251,28 @@ function idempotent(operation, { key, request, client, ...options }, work) {
       const option = given[name];
       if (typeof option === "function") given[name] = option.apply(this, args) ?? undefined;
     }
-    if (typeof options.revision === "function") given.revision = options.revision.apply(this, args);
-    if (typeof options.first_sent === "function") given.first_sent = options.first_sent.apply(this, args);
+    // A missing id must not make all owners share the client's tenant.
+    demand(typeof options.tenant !== "function" || given.tenant !== undefined, "what tenant returns", "the name of a tenant");
+    for (const name of ["revision", "first_sent", "queued_at"]) {
+      if (typeof given[name] === "function") given[name] = given[name].apply(this, args);
+    }
     if (typeof options.expect === "function") {
       given.expect = options.expect.apply(this, args);
       demand(given.expect !== undefined, "what expect returns", "a revision, or null for any");
     }
     const bound = (/** @type {Run} */ run) => work.call(this, run, ...args);
-    return (await of.execute(operation, key.apply(this, args), request.apply(this, args), bound, given)).value;
+    const compared = request === undefined ? requestOf(args) : request.apply(this, args);
+    demand(compared !== null, "the request", "more than null: give `request` a constant if nothing is compared");
+    return (await of.execute(operation, key.apply(this, args), compared, bound, given)).value;
   };
+}
+
+/** A lone argument is the request itself, as with `request: (order) => order`. @param {unknown[]} args @returns {unknown} */
+function requestOf(args) {
+  const given = [...args];
+  while (given.length > 0 && given.at(-1) === undefined) given.pop();
+  demand(given.length > 0, "request", "given if there is no argument to compare: `request: () => 1`");
+  return given.length === 1 ? given[0] : given;
 }
 
 module.exports = { Client, defaultClient, setDefaultClient, idempotent };

@@ -13,8 +13,9 @@ const { createHash } = require("./builtins.cjs").crypto;
 const { EventEmitter } = require("./builtins.cjs").events;
 const { types } = require("./builtins.cjs").util;
 const { addsPrivateFields, brandOf, hasUnlistedData, hiddenStateOf, isNodeStream, isPlain } = require("./classes.cjs");
-const { Raw, Tagged } = require("./json.cjs");
+const { Raw, Tagged, write } = require("./json.cjs");
 const { finishedItems } = require("./lazy.cjs");
+const { classNameOf } = require("./type-names.cjs");
 
 /** @typedef {import("./json.cjs").Form} Form */
 
@@ -40,7 +41,7 @@ function unwrap(value, name) {
 class Forms {
   /** Whether any form so far has a tag. */
   hasTags = false;
-  /** Those in a request. @type {import("./lookalikes.cjs").Instance[]} */
+  /** The class and the place of each instance in a request. @type {string[][]} */
   instances = [];
   /** @type {(() => Promise<void>)[]} */ #reads = [];
   /** @type {Set<object>} */ #ancestors = new Set();
@@ -71,6 +72,8 @@ class Forms {
   of(given, name) {
     // Outside of containers, bytes have had a JSON form all along.
     if (this.#containers > 0 && types.isUint8Array(given)) return this.#tag("bytes", this.#bytes(given));
+    const className = this.#isRequest ? classNameOf(given) : undefined;
+    if (className !== undefined) this.instances.push([className, ...this.#path, name]);
     const value = unwrap(given, name);
     if (value === undefined || value === null || typeof value === "string" || typeof value === "boolean") return value;
     if (Number.isFinite(value) || value instanceof Raw) return value;
@@ -116,9 +119,6 @@ class Forms {
     }
     const isEmptied = members.length === 0 && hasMethods;
     if (isEmptied || this.hides(object, names.length === 0)) throw this.#noForm(describe(object));
-    if (this.#isRequest && !isPlain(object)) {
-      this.instances.push({ path: this.#path.join("."), className: object.constructor?.name, members: names });
-    }
     return Object.fromEntries(members);
   }
 
@@ -159,8 +159,8 @@ class Forms {
 
   /** @param {any} object @returns {Form | undefined} */
   #container(object) {
-    if (types.isMap(object)) return this.#tag("map", Array.from(object, (entry) => this.#items(entry)));
-    if (types.isSet(object)) return this.#tag("set", this.#items(object));
+    if (types.isMap(object)) return this.#tag("map", this.#unordered(object, (entry) => this.#items(entry)));
+    if (types.isSet(object)) return this.#tag("set", this.#unordered(object, (item) => this.#items([item])[0]));
     if (types.isAnyArrayBuffer(object)) return this.#tag("array_buffer", this.#bytes(new Uint8Array(object)));
     if (types.isDataView(object)) {
       return this.#tag("data_view", this.#bytes(new Uint8Array(object.buffer, object.byteOffset, object.byteLength)));
@@ -171,6 +171,19 @@ class Forms {
     // The clone of a Response with a Node stream blocks until the original is read, too.
     const isResponse = brand === "Response" && !(object.body && isNodeStream(object.body));
     return isResponse && !this.#isRequest ? this.#response(object) : undefined;
+  }
+
+  /**
+   * The order of these items means nothing in a request, so the place of an instance is the content of its item.
+   * @param {Iterable<any>} items @param {(item: any) => Form} formOf @returns {Form[]}
+   */
+  #unordered(items, formOf) {
+    return Array.from(items, (item) => {
+      const known = this.instances.length;
+      const form = formOf(item);
+      for (const instance of this.instances.slice(known)) instance.push(write(form, "canonical"));
+      return form;
+    });
   }
 
   /** @param {Iterable<unknown>} items @returns {Form[]} */

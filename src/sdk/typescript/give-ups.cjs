@@ -90,7 +90,7 @@ class GiveUps {
 
 /** The pause before the next release; undefined if there is none. @param {GiveUp} giveUp @param {Answer} answer */
 function pauseAfter(giveUp, { reply, witness }) {
-  // A cluster that cannot release by nonce, or has no such record, has marked nothing.
+  // A claim that is invalid, or has no record, has marked nothing.
   if (reply === "invalid" || reply === "ignored") return undefined;
   const isDecided = reply === "released" || reply === "fenced";
   let pause = giveUp.backoff * (0.5 + Math.random() / 2);

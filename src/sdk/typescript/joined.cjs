@@ -11,6 +11,32 @@ const { NothingHappened } = require("./errors.cjs");
 /** Errors can form a cycle. One that is nested deeper than this does not match. */
 const DEPTH_MAX = 16;
 
+/** The name of the frame between the work and its caller. It is a property's, which a minifier keeps. */
+const BOUNDARY = "hapaxWork";
+const frames = {
+  /** @template T @param {() => T} work @returns {T} */
+  hapaxWork: (work) => work(),
+};
+const asyncFrames = {
+  /** @template T @param {() => T | Promise<T>} work @returns {Promise<T>} */
+  hapaxWork: async (work) => await work(),
+};
+/** Call the application's code, so that its stack traces show where it begins. */
+const [callWork, awaitWork] = [frames.hapaxWork, asyncFrames.hapaxWork];
+
+/**
+ * Whether the work has passed it on from `Promise.all`, which shows only its first error while the other steps go on. V8 lists
+ * that call in the stack of an error that is made after an `await`. For any other, nothing shows it.
+ * @param {any} error @returns {boolean}
+ */
+function isOfOneStep(error) {
+  try {
+    return /^\s+at async Promise\.all \(/m.test(String(error?.stack).split(BOUNDARY)[0]);
+  } catch {
+    return false;
+  }
+}
+
 /** Returns a test that also demands a match of every error that is joined in it. @param {ErrorTest} test @returns {ErrorTest} */
 function ofEveryStep(test) {
   /** @param {any} error @param {number} depth @returns {Promise<boolean>} */
@@ -38,4 +64,4 @@ function stepsOf(error) {
 /** Node joins its tries of one host's addresses. None of them has sent anything. @param {any[]} errors @returns {boolean} */
 const isOneConnection = (errors) => errors.every((error) => error?.syscall === "connect");
 
-module.exports = { ofEveryStep };
+module.exports = { awaitWork, callWork, isOfOneStep, ofEveryStep };

@@ -17,11 +17,14 @@ function warnOnce(text) {
   process.emitWarning(text, "HapaxWarning");
 }
 
-/** A record, with what `hapax get` needs to find it. @param {import("./errors.cjs").Answer} address @returns {string} */
+/** A caller that is no plain name is its SHA-256, which may be that of a password. @param {string} tenant @returns {string} */
+const shownTenant = (tenant) => String(tenant).replace(/(?<=^|\/)[0-9a-f]{64}(?=\/|$)/g, "~hash");
+
+/** A record, as a log may name it. @param {import("./errors.cjs").Answer} address @returns {string} */
 function nameOf({ tenant, operation, key, key_encoding }) {
-  if (key === undefined) return `${operation} of ${tenant}`; // A node has yet to find it in a request.
+  if (key === undefined) return `${operation} of ${shownTenant(tenant)}`; // A node has yet to find it in a request.
   const isText = typeof key === "string" && key_encoding !== "base64";
-  return `${operation} ${isText ? JSON.stringify(key) : `0x${Buffer.from(key, "base64").toString("hex")}`} of ${tenant}`;
+  return `${operation} ${isText ? JSON.stringify(key) : `0x${Buffer.from(key, "base64").toString("hex")}`} of ${shownTenant(tenant)}`;
 }
 
 module.exports = { nameOf, warn, warnOnce };

@@ -2,7 +2,7 @@
  * The claims that `execute` makes with one nonce. The first of them carries the mark, which saves a write.
  *
  * Contract: a marked grant that no holder sees would end in doubt. So a nonce that may have such a grant is given up: it is never
- * claimed with again, and is released in the background. Claims that wait, and those to a cluster that refuses the mark, are plain.
+ * claimed with again, and is released in the background. Claims that wait, and those of a machine with a slow clock, are plain.
  */
 "use strict";
 const { randomUUID } = require("./builtins.cjs").crypto;
@@ -21,15 +21,13 @@ const RESEND_MAX_MS = 600_000;
 /** Whether the claims of one client ask for the mark, and those that it has given up. */
 class Marks {
   giveUps = new GiveUps();
-  /** Whether the node of the last grant to a middleware takes the mark in such a claim. */
-  areTakenFromMiddleware = false;
   #refusedUntil = -Infinity;
 
   get areUsable() {
     return now() >= this.#refusedUntil && !this.giveUps.isFull;
   }
 
-  /** The cluster is too old for the mark, or this machine's clock is behind. */
+  /** This machine's clock is behind. */
   refused() {
     this.#refusedUntil = now() + REFUSED_BACKOFF_MS;
   }
@@ -82,7 +80,7 @@ class Claimant {
       try {
         return await this.#send({ mark: true, not_after_ms: this.#notAfterMs, _sends: this.#sends });
       } catch (/** @type {any} */ error) {
-        if (refusesMark(error)) {
+        if (error.reply === "too_late") {
           this.#marks.refused();
           rest = { timeout_ms: Math.max(begun + timeout - now(), 0) };
         } else if (!(error instanceof InFlight) || until <= now()) {
@@ -93,7 +91,7 @@ class Claimant {
     for (; ; rest = {}) {
       const leftMs = Math.max(Math.floor(until - now()), 0);
       try {
-        return await this.#send({ ...rest, wait_ms: Math.min(leftMs, HOLD_MS) });
+        return await this.#send({ ...rest, mark: false, wait_ms: Math.min(leftMs, HOLD_MS) });
       } catch (error) {
         if (!(error instanceof InFlight) || leftMs <= HOLD_MS) throw error;
       }
@@ -121,7 +119,4 @@ class Claimant {
   }
 }
 
-/** @param {any} error @returns {boolean} */
-const refusesMark = (error) => ["version", "too_late"].includes(error?.reply) || (error?.reply === "invalid" && error.answer.field === "mark");
-
-module.exports = { Claimant, Marks, refusesMark };
+module.exports = { Claimant, Marks };

@@ -8,6 +8,7 @@
 const { types } = require("./builtins.cjs").util;
 const { keyOf } = require("./calls.cjs");
 const { NothingHappened, Reject } = require("./errors.cjs");
+const { awaitWork, isOfOneStep } = require("./joined.cjs");
 const { finish, finishedItems } = require("./lazy.cjs");
 const { nameOf, warn } = require("./log.cjs");
 const { isResponse } = require("./middleware/responses.cjs");
@@ -38,7 +39,7 @@ const { readRevision } = require("./revisions.cjs");
  */
 
 /**
- * Judges in log time. Without that, as from a node of version 0.1, nothing is due.
+ * Judges in log time.
  * @param {Answer} record An answer `in_doubt`, or a row. @param {number} after_ms @returns {boolean}
  */
 const isDue = ({ witness, time_ms = witness?.time_ms, since_ms }, after_ms) =>
@@ -58,7 +59,7 @@ function doubtOf(record) {
  */
 async function find(lookUp, doubt) {
   try {
-    const returned = await lookUp(doubt);
+    const returned = await awaitWork(() => lookUp(doubt));
     if (isFailedCall(returned)) return undefined;
     const result = await finish(returned);
     if (!result) return undefined;
@@ -66,6 +67,7 @@ async function find(lookUp, doubt) {
     demand(!types.isNativeError(result) && typeof result !== "function", "what the lookup returns", "a result, not an error");
     return isEmpty(result) ? undefined : { outcome: "success", result };
   } catch (error) {
+    if (isOfOneStep(error)) throw error;
     if (error instanceof NothingHappened) return { outcome: "release" };
     if (error instanceof Reject) return { outcome: "rejected", result: error.result };
     throw error;
@@ -95,13 +97,8 @@ function resolve(calls, { since_ms, ...members }, finding, store) {
   if (finding.outcome !== "release") return store(members, finding);
 
   // A doubt whose time has moved on during the lookup stands for a run that the lookup may not have seen.
-  /** @param {Answer} condition */
-  const release = (condition) => calls.call("resolve", members.operation, members.key, { ...members, ...condition, verdict: "release" });
-  return release({ since_ms }).catch((error) => (comparesOnlyTokens(error) ? release({}) : Promise.reject(error)));
+  return calls.call("resolve", members.operation, members.key, { ...members, since_ms, verdict: "release" });
 }
-
-/** Whether the cluster still has nodes of 0.2.0. @param {any} error Of a resolve. @returns {boolean} */
-const comparesOnlyTokens = (error) => error.reply === "version" || (error.reply === "invalid" && error.answer?.field === "since_ms");
 
 /**
  * Stores a result as `execute` stores that of its work.

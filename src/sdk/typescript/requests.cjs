@@ -7,10 +7,11 @@
 "use strict";
 const { createHash } = require("./builtins.cjs").crypto;
 const { types } = require("./builtins.cjs").util;
-const { brandOf } = require("./classes.cjs");
+const { brandOf, isPlain } = require("./classes.cjs");
 const { Forms, PAIR_LISTS, unwrap } = require("./forms.cjs");
 const { Raw, write } = require("./json.cjs");
-const { reportLookalikes } = require("./lookalikes.cjs");
+const { demand } = require("./options.cjs");
+const { classNameOf, typesMembers } = require("./type-names.cjs");
 
 /** @typedef {import("./errors.cjs").Answer} Answer */
 /** @typedef {import("./json.cjs").Form} Form */
@@ -19,11 +20,28 @@ const { reportLookalikes } = require("./lookalikes.cjs");
 const digestOf = (form) => createHash("sha256").update("hapax-js-1:").update(write(form, "canonical")).digest("hex");
 
 /**
- * The members `request`, `fields` and `fingerprint` to send. The request is copied before this returns its promise, so that
- * later changes to it do not count.
+ * Throws for a request that would equal every other one, as a misspelt member makes it.
+ * @param {Answer} members @returns {void}
+ */
+function checkCompared({ request, fingerprint }) {
+  const isGiven = (fingerprint ?? undefined) !== undefined || !isBlank(request);
+  demand(isGiven, "the request", "more than undefined: check the names of its members, or give a constant if nothing is compared");
+}
+
+/** Whether it is undefined, or has only such members. @param {any} value @param {unknown[]} [ancestors] @returns {boolean} */
+function isBlank(value, ancestors = []) {
+  if (typeof value !== "object" || value === null) return value === undefined;
+  if (ancestors.includes(value) || !(Array.isArray(value) || isPlain(value))) return false;
+  const members = Object.values(value);
+  return members.length > 0 && members.every((member) => isBlank(member, [...ancestors, value]));
+}
+
+/**
+ * The members `request`, `fields`, `fingerprint` and `types` to send. The request is copied before this returns its promise, so
+ * that later changes to it do not count.
  * @param {Answer} members @returns {Promise<Answer>}
  */
-async function requestMembers({ operation, request, fields, fingerprint }) {
+async function requestMembers({ request, fields, fingerprint }) {
   if (request instanceof Uint8Array) return { fields, fingerprint: createHash("sha256").update(request).digest("hex") };
   const hasFields = fields !== undefined && fields !== null;
   const forms = new Forms("request");
@@ -35,12 +53,14 @@ async function requestMembers({ operation, request, fields, fingerprint }) {
     return { fingerprint, ...(await chosenMembers(request, fields)) };
   }
   if (form === undefined) return { fields, fingerprint };
-  if (!hasFields) reportLookalikes(operation, forms.instances);
-  if (!forms.hasTags) return { request: new Raw(write(form, "plain")), fields, fingerprint };
-  if (hasFields) return { fingerprint, ...(await chosenMembers(request, fields)) };
+  if (hasFields && forms.hasTags) return { fingerprint, ...(await chosenMembers(request, fields)) };
+
+  const hasChoice = hasFields && forms.instances.length > 0;
+  const named = hasChoice ? chosenTypes(request, chosenParts(request, fields)) : typesMembers(forms.instances);
+  if (!forms.hasTags) return { request: new Raw(write(form, "plain")), fields, fingerprint, ...named };
   if (fingerprint !== undefined && fingerprint !== null) throw new TypeError("fingerprint must not be combined with a request");
   await forms.read();
-  return { fingerprint: `opaque:${digestOf(form)}` };
+  return { fingerprint: `opaque:${digestOf(form)}`, ...named };
 }
 
 /**
@@ -49,16 +69,7 @@ async function requestMembers({ operation, request, fields, fingerprint }) {
  * @param {unknown} request @param {Record<string, unknown>} fields @returns {Promise<Answer>}
  */
 async function chosenMembers(request, fields) {
-  const parts = Object.entries(fields).flatMap(([name, pointer]) => {
-    if (pointer === undefined) return [];
-    if (typeof pointer !== "string" || !/^(\/|$)/.test(pointer)) {
-      throw new TypeError(`the field ${JSON.stringify(name)} must be a JSON pointer, such as "/amount"`);
-    }
-    const steps = pointer.split("/").slice(1);
-    const value = steps.reduce((parent, step) => memberOf(parent, step.replaceAll("~1", "/").replaceAll("~0", "~")), request);
-    const forms = new Forms("request");
-    return [{ name, forms, form: forms.of(value, name) }];
-  });
+  const parts = chosenParts(request, fields);
   /** @type {[string, Form][]} */
   const chosen = [];
   for (const { name, forms, form } of parts) {
@@ -66,7 +77,31 @@ async function chosenMembers(request, fields) {
     if (form !== undefined) chosen.push([name, forms.hasTags ? { $opaque: digestOf(form) } : form]);
   }
   const pointers = parts.map(({ name }) => [name, `/${name.replaceAll("~", "~0").replaceAll("/", "~1")}`]);
-  return { request: new Raw(write(Object.fromEntries(chosen), "plain")), fields: Object.fromEntries(pointers) };
+  return { request: new Raw(write(Object.fromEntries(chosen), "plain")), fields: Object.fromEntries(pointers), ...chosenTypes(request, parts) };
+}
+
+/** @param {unknown} request @param {Record<string, unknown>} fields @returns {{ name: string, forms: Forms, form: Form | undefined }[]} */
+function chosenParts(request, fields) {
+  return Object.entries(fields).flatMap(([name, pointer]) => {
+    if (pointer === undefined) return [];
+    const forms = new Forms("request");
+    return [{ name, forms, form: forms.of(valueAt(request, name, pointer), name) }];
+  });
+}
+
+/** The classes of the chosen parts count, and that of the request. @param {unknown} request @param {{ forms: Forms }[]} parts @returns {Answer} */
+function chosenTypes(request, parts) {
+  const className = classNameOf(request);
+  return typesMembers([...(className === undefined ? [] : [[className]]), ...parts.flatMap(({ forms }) => forms.instances)]);
+}
+
+/** @param {unknown} request @param {string} name @param {unknown} pointer @returns {unknown} */
+function valueAt(request, name, pointer) {
+  if (typeof pointer !== "string" || !/^(\/|$)/.test(pointer)) {
+    throw new TypeError(`the field ${JSON.stringify(name)} must be a JSON pointer, such as "/amount"`);
+  }
+  const steps = pointer.split("/").slice(1);
+  return steps.reduce((parent, step) => memberOf(parent, step.replaceAll("~1", "/").replaceAll("~0", "~")), request);
 }
 
 /**
@@ -88,4 +123,4 @@ function memberOf(given, name) {
   throw new TypeError(`a pointer in fields looks for ${JSON.stringify(name)} in an object whose state is hidden`);
 }
 
-module.exports = { requestMembers };
+module.exports = { checkCompared, requestMembers };

@@ -198,6 +198,12 @@ class Run {
     }
   }
 
+  /** Ends the claim in doubt, with or without a mark. @internal @param {string} why */
+  async _leaveInDoubt(why) {
+    this.#marked = "yes";
+    await this._release(why);
+  }
+
   /**
    * @internal @param {string} outcome @param {any} value @param {unknown} retention_ms
    * @param {import("./options.cjs").Hooks} [hooks] @returns {Promise<Executed<any>>}

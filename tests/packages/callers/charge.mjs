@@ -1,8 +1,7 @@
 // Charges the order that its argument names, once, and prints the receipt.
 import { idempotent } from "hapax";
 
-const options = { key: (order) => order, request: (order) => order };
-const charge = idempotent("payments.charge", options, async (_run, order) => {
+const charge = idempotent("payments.charge", { key: (order) => order }, async (_run, order) => {
   console.log("charging");
   return `receipt for ${order}`;
 });

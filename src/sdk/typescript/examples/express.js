@@ -20,7 +20,7 @@ app.use((req, res, next) => {
 app.use(express.json({ verify: keepRawBody }), express.urlencoded({ verify: keepRawBody }));
 
 const charging = { operation: "payments.charge", recover: askBank, recover_after_ms: Number(RECOVER_AFTER_MS) };
-app.post("/v1/charges", idempotency({ strict: true, caller: (req) => req.merchant, ...charging }), async (req, res) => {
+app.post("/v1/charges", idempotency({ caller: (req) => req.merchant, ...charging }), async (req, res) => {
   const body = JSON.stringify({ order: req.body.order, amount: Number(req.body.amount) });
   const charged = await fetch(`${BANK}/charges`, { method: "POST", headers: { "Content-Type": "application/json" }, body });
   if (!charged.ok) throw new Error(`the bank answered ${charged.status}`);

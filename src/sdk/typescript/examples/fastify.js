@@ -17,7 +17,7 @@ app.addHook("onRequest", async (request, reply) => {
   request.merchant = merchants.get(request.headers.authorization);
   if (!request.merchant) return reply.code(401).send({ error: { message: "unknown API key" } });
 });
-await app.register(idempotency, { strict: true, caller: (request) => request.merchant });
+await app.register(idempotency, { caller: (request) => request.merchant });
 
 const charging = { operation: "payments.charge", recover: askBank, recover_after_ms: Number(RECOVER_AFTER_MS) };
 app.post("/v1/charges", { config: { idempotency: charging } }, async (request, reply) => {

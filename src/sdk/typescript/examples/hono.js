@@ -20,7 +20,7 @@ app.use(async (c, next) => {
 });
 
 const charging = { operation: "payments.charge", recover: askBank, recover_after_ms: Number(RECOVER_AFTER_MS) };
-app.post("/v1/charges", idempotency({ strict: true, caller: (c) => c.get("merchant"), ...charging }), async (c) => {
+app.post("/v1/charges", idempotency({ caller: (c) => c.get("merchant"), ...charging }), async (c) => {
   const body = JSON.stringify(await c.req.json());
   const charged = await fetch(`${BANK}/charges`, { method: "POST", headers: { "Content-Type": "application/json" }, body });
   if (!charged.ok) throw new Error(`the bank answered ${charged.status}`);

@@ -34,5 +34,5 @@ class Charges {
 class Shop {}
 
 const app = await NestFactory.create(Shop);
-useIdempotency(app, { strict: true, caller: (request) => request.merchant });
+useIdempotency(app, { caller: (request) => request.merchant });
 await app.useGlobalGuards({ canActivate }).enableShutdownHooks().listen(Number(PORT), "127.0.0.1");

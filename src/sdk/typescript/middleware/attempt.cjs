@@ -7,10 +7,12 @@
 "use strict";
 const { now } = require("../calls.cjs");
 const { NothingHappened, Unavailable } = require("../errors.cjs");
+const { watchClaims } = require("../inner-claims.cjs");
+const { awaitWork, callWork, isOfOneStep } = require("../joined.cjs");
 const { nameOf, warn } = require("../log.cjs");
 const { OFFERED_MS } = require("../run.cjs");
-const { callNode } = require("./node-calls.cjs");
 const { BUFFER_TIMEOUT_MS, fromWire, hasOutcome, toWire } = require("./responses.cjs");
+const { RunningHandlers } = require("./running-handlers.cjs");
 
 /** @import { Answer, Calls } from "../calls.cjs" */
 /** @import { Message } from "./responses.cjs" */
@@ -29,6 +31,7 @@ const HANDLER_TIMEOUT_MS = 600_000;
 /** By default, these never release a key. */
 const FINAL_REFUSALS = [400, 402, 422];
 const REPLACED = "the application replaced the response of the handler with an error";
+const FAILED_LATE = "the handler failed after its response";
 
 class Attempt {
   #calls;
@@ -36,12 +39,13 @@ class Attempt {
   /** @type {Answer} */ #members;
   #timer;
   #begun = now();
-  #elapsedMs = 0;
+  #handlers = new RunningHandlers();
   /** @type {string | undefined} */ #spoiledBy;
   #hasBegun = false;
   #hasCrashed = false;
-  /** A webhook's 4xx releases for the sake of forged deliveries, and this is none. */
-  #isSigned;
+  /** The sender of a webhook has a 2xx, and will not deliver the event again. */
+  #isAcknowledged = false;
+  #isJudged = false;
   /** Gives a refusal the application's format. @type {(message: Message) => Promise<Message>} */
   format = async (message) => message;
 
@@ -56,8 +60,6 @@ class Attempt {
     this.run = run;
     /** A shadow holds no claim: its handler runs as if unprotected, and nothing is ended. */
     this.isShadow = run.token === "0";
-    this.isWebhook = route.webhook !== undefined;
-    this.#isSigned = this.isWebhook && route.strict === true && settings.verify !== undefined;
     /** The value of `Hapax-Would`. @type {string | undefined} */
     this.would = settings.warn ? grant.shadow_of?.reply : undefined;
     this.#timer = this.isShadow ? undefined : setTimeout(() => this.#giveUp(), HANDLER_TIMEOUT_MS).unref();
@@ -65,8 +67,49 @@ class Attempt {
 
   /** Notes that the status is known. Returns for how many more milliseconds the body may be buffered. @returns {number} */
   gotStatus() {
-    this.#elapsedMs = Math.ceil(now() - this.#begun);
-    return Math.max(BUFFER_TIMEOUT_MS - this.#elapsedMs, 0);
+    return Math.max(BUFFER_TIMEOUT_MS - Math.ceil(now() - this.#begun), 0);
+  }
+
+  /** Calls a handler, and notes the claims that it makes. @template T @param {() => T} handle @returns {T} */
+  call(handle) {
+    return watchClaims(() => void (this.#hasBegun = true), () => callWork(handle));
+  }
+
+  /** As `call`, for a handler that returns its response. @template T @param {() => Promise<T>} handle @returns {Promise<T>} */
+  callAndWait(handle) {
+    return awaitWork(() => this.call(handle));
+  }
+
+  /**
+   * As `call`, for a handler that may work on after its response. The claim ends only after its promise.
+   * @param {() => unknown} handle @param {() => void} onError @returns {unknown}
+   */
+  follow(handle, onError) {
+    return this.#handlers.call(() => this.call(handle), onError);
+  }
+
+  /** Whether the end of the claim waits for a handler. @param {number} status @returns {boolean} */
+  waitsAfter(status) {
+    // A timeout has answered for a handler that may never end, and its status leaves doubt.
+    return !this.#handlers.isEmpty && !this.#spoiledBy && status < 500 && status !== 408;
+  }
+
+  /**
+   * Prepares for a response that is sent before the work is over. If the process then dies, a webhook's sender does not know.
+   * So even with `retry` the key gets the mark, and lapses into doubt.
+   * @param {number} status @returns {Promise<void>}
+   */
+  async answersEarly(status) {
+    if (this.#members.route.on_failure !== "retry" || status >= 300 || this.#spoiledBy) return;
+    await this.run.mark().catch((error) => warn(`${nameOf(this.#members)} is answered without the mark`, error));
+  }
+
+  /** Notes an error that follows the response. @returns {void} */
+  failedLate() {
+    if (this.#isJudged && !this.#spoiledBy) {
+      warn(`${nameOf(this.#members)} failed after it was recorded`, "await the work in the handler, or finish it before the response");
+    }
+    this.spoil(FAILED_LATE);
   }
 
   /** Makes this attempt a crash, whatever the handler responds or throws. @param {string} reason @returns {void} */
@@ -82,20 +125,19 @@ class Attempt {
   /** Whether code outside the handler reports a failure by this status. @param {number} own @param {number} sent @returns {boolean} */
   isFailure(own, sent) {
     const isRedirected = own < 300 && sent >= 300 && sent !== 304;
-    return sent !== own && (sent >= 400 || (isRedirected && this.#members.route.strict === true));
+    return sent !== own && (sent >= 400 || isRedirected);
   }
 
-  /** Notes that code outside the handler has changed its status to an error. @param {number} own @param {number} sent @returns {void} */
-  replaced(own, sent) {
+  /** Notes that code outside the handler has changed its status to an error. @param {number} own @returns {void} */
+  replaced(own) {
     this.#hasBegun = true;
-    // Without `strict`, a hook may be what turns a result into its refusal.
-    if (own < 400 && (sent >= 500 || this.#members.route.strict)) this.spoil(REPLACED);
+    if (own < 400) this.spoil(REPLACED);
   }
 
   /** Notes how the response has ended, before `respond`. @param {Ending} ending @returns {void} */
   ended(ending) {
     if (ending === "broken") this.spoil("the response broke off");
-    if (ending === "cancelled" && this.#members.route.strict) this.spoil("the client hung up during a stream");
+    if (ending === "cancelled") this.spoil("the client hung up during a stream");
   }
 
   /**
@@ -104,6 +146,10 @@ class Attempt {
    * @returns {Promise<Message | undefined>}
    */
   async respond(message, failure, routing) {
+    // A success is recorded only when the work is over.
+    if (this.waitsAfter(message.status)) await this.#handlers.finished();
+    this.#isJudged = true;
+    this.#isAcknowledged = this.#members.route.webhook !== undefined && message.status < 300 && this.#spoiledBy !== REPLACED;
     if (this.#spoiledBy) return this.crash(this.#spoiledBy);
     if (hasOutcome(message)) return this.#end(message, failure !== undefined);
 
@@ -111,16 +157,12 @@ class Attempt {
     if (routing === "passed_on" && message.status === 404) return this.crash("the handler did not respond");
     this.#hasBegun ||= this.run._hasBegun || routing === "passed_on" || hasStatus(failure?.error?.cause, message.status);
 
-    const wasTurnedAway = (routing === "unmatched" || failure?.isThrottled) && !this.#members.route.outcomes?.[message.status];
-    if (wasTurnedAway && !this.#hasBegun) return this.release(routing ? "no route has matched" : "the request was throttled");
+    const isRefused = routing === "refused" || failure?.isThrottled;
+    const wasTurnedAway = (routing === "unmatched" || isRefused) && !this.#members.route.outcomes?.[message.status];
+    if (wasTurnedAway && !this.#hasBegun) return this.release(isRefused ? "the framework has refused the request" : "no route has matched");
     if (!failure) return this.#end(message, false);
     const isJudged = this.#isMeant(message.status, failure) && !(await this.#didNothing(failure.error));
     return isJudged ? this.#end(message, true) : this.fail(failure.error);
-  }
-
-  /** Reports an error that came too late to count. @returns {void} */
-  failedAfterEnd() {
-    warn(`${nameOf(this.#members)} failed after it was recorded`, "await the work in the handler, or queue the event before the answer");
   }
 
   /** Whether the status that a failure got says what happened. @param {number} status @param {Failure} failure */
@@ -135,7 +177,7 @@ class Attempt {
   async fail(error) {
     if (this.#spoiledBy) return this.crash(this.#spoiledBy);
     const reason = `the handler threw ${error?.constructor?.name ?? "nothing"}`; // Not its message, which may hold secrets.
-    if (!(await this.#didNothing(error))) return this.crash(reason);
+    if (this.#isAcknowledged || !(await this.#didNothing(error))) return this.crash(reason);
     return this.release((error instanceof NothingHappened && error.message) || reason);
   }
 
@@ -145,7 +187,7 @@ class Attempt {
     this.#hasCrashed = true;
     this.spoil(reason);
     warn(`${nameOf(this.#members)} has no known outcome`, reason);
-    await this.run._release(reason);
+    await (this.#isAcknowledged ? this.run._leaveInDoubt(reason) : this.run._release(reason));
     this.#over();
   }
 
@@ -157,13 +199,13 @@ class Attempt {
 
   /** @param {unknown} error @returns {Promise<boolean>} */
   async #didNothing(error) {
-    return error instanceof NothingHappened || this.#isRetryable(error);
+    return !isOfOneStep(error) && (error instanceof NothingHappened || this.#isRetryable(error));
   }
 
   /** @param {Message} message @param {boolean} raised @returns {Promise<Message | undefined>} */
   async #end(message, raised) {
-    const begun = this.#hasBegun || this.run._hasBegun || (this.#isSigned && message.status >= 400);
-    const http = { ...toWire(message), elapsed_ms: this.#elapsedMs, raised, begun: begun || undefined };
+    const begun = this.#hasBegun || this.run._hasBegun;
+    const http = { ...toWire(message), raised, begun: begun || undefined };
     const members = { ...this.#members, http };
     try {
       const replacement = await this.#record(members, CALL_TIMEOUT_MS);
@@ -180,7 +222,7 @@ class Attempt {
   /** Throws only Unavailable. @param {Answer} members @param {number} timeout_ms @returns {Promise<Message | undefined>} */
   async #record(members, timeout_ms) {
     try {
-      const { outcome, http } = await callNode(this.#calls, "end", { ...members, timeout_ms });
+      const { outcome, http } = await this.#calls._callHttp("end", { ...members, timeout_ms });
       if (outcome === "in_doubt") warn(`${nameOf(members)} has no known outcome`, `the status is ${members.http.status}`);
       return http ? fromWire(http) : undefined;
     } catch (/** @type {any} */ error) {
@@ -191,7 +233,7 @@ class Attempt {
   }
 
   #giveUp() {
-    warn(`the lease of ${nameOf(this.#members)} is no longer renewed`, "the handler has not responded in 10 minutes");
+    warn(`the lease of ${nameOf(this.#members)} is no longer renewed`, "the handler has not ended in 10 minutes");
     this.run._stopRenewing();
   }
 

@@ -6,6 +6,7 @@
  */
 "use strict";
 const { HOLD_MS, now } = require("../calls.cjs");
+const { noteClaim } = require("../inner-claims.cjs");
 const { nameOf, warn } = require("../log.cjs");
 const { Moment } = require("../moment.cjs");
 const { isDue, recover } = require("../recover.cjs");
@@ -32,6 +33,7 @@ const ENDED_MAX = 3;
  * @param {(doubt: import("../recover.cjs").Doubt) => unknown} lookUp @returns {Promise<Admission>}
  */
 async function claim(calls, settings, members, http, lookUp) {
+  noteClaim();
   const common = { ...members, lease_ms: LEASE_MS, timeout_ms: CALL_TIMEOUT_MS };
   const mark = settings.route.on_failure !== "retry";
   let [recovery, mayPass, ended] = [settings.recovery, settings.unavailable === "pass", 0];
@@ -67,12 +69,12 @@ async function claim(calls, settings, members, http, lookUp) {
 }
 
 /** @param {Answer} failure @returns {boolean} */
-const isOutage = (failure) => (failure.obstacle ?? failure).reply === "unavailable" && failure.outage !== false;
+const isOutage = (failure) => (failure.obstacle ?? failure).reply === "unavailable" && failure.outage !== false && failure.field !== "gap";
 
 /** @param {Answer} members @param {import("../errors.cjs").HapaxError} error @param {boolean} passes @returns {Admission} */
 function withoutClaim({ tenant, operation }, error, passes) {
   const { reply, http } = error.answer.obstacle ?? error.answer;
-  warn(`a request for ${operation} of ${tenant} ${passes ? "runs unprotected" : "is refused"}`, error);
+  warn(`a request for ${nameOf({ tenant, operation })} ${passes ? "runs unprotected" : "is refused"}`, error);
   if (passes) return {};
   if (http) return { answer: fromWire(http) };
   return { answer: reply === "unavailable" ? unavailable() : notClaimed(reply) };

@@ -6,16 +6,14 @@
  * each handler, once for each copy of Express. For a request that is not watched, they only pass the call on.
  */
 "use strict";
+const { layerKindOf, routerOf } = require("./express-router.cjs");
 const { isHttpError } = require("./node-exchange.cjs");
 const { wasPassedOn } = require("./routing.cjs");
 
 /** @import { NodeExchange } from "./node-exchange.cjs" */
 
-/** The methods of a router's Layer in Express 5, and in Express 4. */
-const METHODS = [
-  ["handleRequest", "handleError"],
-  ["handle_request", "handle_error"],
-];
+/** The middlewares of `body-parser`, which have no effect. */
+const PARSERS = ["jsonParser", "rawParser", "textParser", "urlencodedParser"];
 
 /** @type {WeakMap<object, Watcher>} */
 const watchers = new WeakMap();
@@ -24,22 +22,23 @@ const reporting = new WeakSet();
 
 /** Throws if the router is of an unknown kind. @param {any} req @param {NodeExchange} exchange @returns {void} */
 function watchErrors(req, exchange) {
-  const prototype = Object.getPrototypeOf((req.app?._router ?? req.app?.router)?.stack?.[0] ?? {});
-  if (!reporting.has(prototype)) wrapLayers(prototype);
+  const kind = layerKindOf(routerOf(req.app));
+  if (!kind) throw new Error("hapax/express cannot see the errors of this router: it needs Express 4 or 5");
+  if (!reporting.has(kind.prototype)) wrapLayers(kind.prototype, kind.names);
   watchers.set(req, new Watcher(exchange, req.res));
 }
 
-/** @param {any} prototype @returns {void} */
-function wrapLayers(prototype) {
-  const names = METHODS.find((pair) => pair.every((name) => typeof prototype[name] === "function"));
-  if (!names) throw new Error("hapax/express cannot see the errors of this router: it needs Express 4 or 5");
+/** @param {any} prototype @param {string[]} names @returns {void} */
+function wrapLayers(prototype, names) {
   const [handleRequest, handleError] = names.map((name) => prototype[name]);
   /** @param {any} req @param {unknown} res @param {Function} next */
   prototype[names[0]] = function (req, res, next) {
     const watcher = watchers.get(req);
     if (!watcher) return handleRequest.call(this, req, res, next);
     watcher.enterHandler("method" in this ? `${req.baseUrl}${req.route?.path}` : undefined); // Only the layers of a route have one.
-    if (req.baseUrl && !this.handle.stack && this.name !== "mounted_app") watcher.hasMountedHandlerRun = true;
+    const isRouter = this.handle.stack || this.name === "mounted_app";
+    if (req.baseUrl && !isRouter) watcher.hasMountedHandlerRun = true;
+    if (!isRouter && !this.route) watcher.enteredNames.push(this.name);
     // Where `res.render` and `res.sendFile` pass their errors, whose status the handler has not chosen.
     if (!reporting.has(req.next)) reporting.add((req.next = watcher.reported(req.next, () => false)));
     return handleRequest.call(watcher.followed(this), req, res, watcher.reported(next, isHttpError));
@@ -62,8 +61,12 @@ class Watcher {
   #isBetweenHandlers = true;
   #hasFailed = false;
   #hasDismissedError = false;
+  #hasLeftAnswered = false;
+  /** @type {unknown} */ #ignored;
   /** What `app.use` has mounted at a path may be a handler, like a route's. */
   hasMountedHandlerRun = false;
+  /** Of the functions that have had the request since the claim. @type {string[]} */
+  enteredNames = [];
 
   /** @param {NodeExchange} exchange @param {{ headersSent: boolean }} res */
   constructor(exchange, res) {
@@ -74,6 +77,8 @@ class Watcher {
 
   /** @param {number} status @returns {import("./routing.cjs").Routing} */
   #routingOf(status) {
+    const hasOnlyParsed = this.enteredNames.length > 0 && this.enteredNames.every((name) => PARSERS.includes(name));
+    if (hasOnlyParsed && [413, 415].includes(status)) return "refused";
     if (this.#hasDismissedError || wasPassedOn(this.#entered, this.#current, status)) return "passed_on";
     const isOfExpress = status === 404 && this.#isBetweenHandlers && !this.#hasFailed;
     return isOfExpress && !this.hasMountedHandlerRun ? "unmatched" : undefined;
@@ -97,7 +102,8 @@ class Watcher {
   }
 
   #leaveHandler() {
-    if (this.#res.headersSent) return;
+    this.#hasLeftAnswered = this.#res.headersSent;
+    if (this.#hasLeftAnswered) return;
     this.#current = undefined;
     this.#isBetweenHandlers = true;
     this.#hasDismissedError = this.#hasFailed;
@@ -105,6 +111,7 @@ class Watcher {
 
   /** @param {unknown} error @returns {void} */
   enterErrorHandler(error) {
+    if (error === this.#ignored) return;
     this.#hasFailed = true;
     this.#exchange.failed({ error, isDeliberate: isHttpError(error), isHandled: true });
   }
@@ -116,7 +123,10 @@ class Watcher {
         this.#leaveHandler();
         return next(error);
       }
-      this.#exchange.failed({ error, isDeliberate: isDeliberate(error), isHandled: false });
+      // A route that responds and calls `next` ends in the application's own 404, which is no failure of its work.
+      const hasFallenThrough = this.#hasLeftAnswered && isHttpError(error) && /** @type {any} */ (error).status === 404;
+      if (hasFallenThrough) this.#ignored = error;
+      if (error !== this.#ignored) this.#exchange.failed({ error, isDeliberate: isDeliberate(error), isHandled: false });
       this.#exchange.afterSending(() => next(error)); // After a response, Express closes the connection.
     };
   }

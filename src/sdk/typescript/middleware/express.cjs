@@ -1,6 +1,8 @@
 /** Middleware for Express 4 and 5. */
 "use strict";
 const { watchErrors } = require("./express-errors.cjs");
+const { OrderCheck } = require("./express-order.cjs");
+const { GUARD, checkRecover } = require("./express-router.cjs");
 const { Guard, runOf } = require("./guard.cjs");
 const { NodeExchange, headOf } = require("./node-exchange.cjs");
 const { hideOutcome } = require("./node-headers.cjs");
@@ -13,6 +15,7 @@ const { bodyFrom, isTaken, peek } = require("./request-body.cjs");
 
 /** @type {WeakMap<IncomingMessage, { bytes: Buffer, isDecoded?: boolean }>} */
 const bodies = new WeakMap();
+const order = new OrderCheck(viewOf);
 
 /**
  * Runs the handlers after it once per key, and gives every retry the first response. Put it after authentication, and either before
@@ -21,7 +24,15 @@ const bodies = new WeakMap();
  */
 function idempotency(options) {
   const guard = new Guard(options);
-  return function hapaxIdempotency(req, res, next) {
+  let mustCheckRecover = guard.use.recover !== undefined;
+  order.start();
+
+  /** @type {RequestHandler<any, any, any, any>} */
+  function hapaxIdempotency(req, res, next) {
+    order.reach(req);
+    if (mustCheckRecover) checkRecover(req, guard);
+    mustCheckRecover = false;
+
     const view = viewOf(req);
     if (guard.isNested(view)) return next();
     hideOutcome(res);
@@ -30,7 +41,8 @@ function idempotency(options) {
       (runs) => runs && next(),
       (error) => next(error || new Error("a function of the idempotency middleware threw nothing")), // Else the handler would run.
     );
-  };
+  }
+  return Object.assign(hapaxIdempotency, { [GUARD]: guard });
 }
 
 /**

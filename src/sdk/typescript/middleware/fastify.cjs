@@ -9,9 +9,11 @@ const { demand } = require("../options.cjs");
 const { Guard, runOf } = require("./guard.cjs");
 const { NodeExchange, headOf, isHttpError } = require("./node-exchange.cjs");
 const { hideOutcome } = require("./node-headers.cjs");
+const { Operations, demandOneRoute } = require("./operations.cjs");
 const { mergeOptions } = require("./options.cjs");
 const { isTaken, peek } = require("./request-body.cjs");
 const { isResponse } = require("./responses.cjs");
+const { isCatchAll } = require("./routing.cjs");
 
 /** @import { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from "fastify" */
 /** @import { Body } from "./request-body.cjs" */
@@ -46,6 +48,7 @@ async function idempotency(instance, options) {
   if (app.hasDecorator(GUARD)) throw new Error("idempotency is already registered here: use config.idempotency on a route");
   app.decorate(GUARD, true);
   const common = guardOf(options);
+  demandOneRoute(!options.recover);
   const checkOperation = operationChecker();
 
   app.addHook("onRoute", (route) => {
@@ -57,7 +60,7 @@ async function idempotency(instance, options) {
     checkOperation(route, merged);
     route.config = { ...route.config, [GUARD]: guard, [HANDLES_ERRORS]: route.errorHandler !== undefined };
     route.preHandler = [route.preHandler ?? [], preHandler].flat();
-    if (merged.webhook) route.handler = followed(route.handler);
+    route.handler = followed(route.handler);
   });
 
   app.addHook("preParsing", (request, reply, payload, done) => {
@@ -103,8 +106,13 @@ function guardOf(options) {
 function operationChecker() {
   /** @type {Map<string, { url: string, webhook?: string }>} */
   const users = new Map();
-  return ({ url, method }, { operation = "http", webhook }) => {
+  const operations = new Operations();
+  return ({ url, method }, { operation = "http", webhook, recover }) => {
     if (method === "GET" || method === "HEAD") return;
+    if (recover) demandOneRoute(!isCatchAll(url));
+    const name = `${method} ${url.replace(/(.)\/$/, "$1")}`; // Below a prefix, "/" is declared with and without its slash.
+    operations.add(name, name, { operation, recover });
+
     const other = users.get(operation);
     const isShared = other && other.url !== url && (webhook || other.webhook);
     if (isShared) throw new TypeError(`${url} and ${other.url} share the operation ${operation}: a webhook needs its own`);
@@ -122,6 +130,7 @@ function preHandler(request, reply, done) {
     if (attempt) guard.attach(request, attempt);
     const exchange = exchangeOf(reply);
     if (attempt) watchOwnStatus(reply, exchange);
+    if (attempt) settleWhenHeld(reply, exchange);
     if (exchange.begin(attempt)) done();
   };
   /** Without an error, `done` would run the handler. @param {unknown} error */
@@ -138,6 +147,22 @@ function watchOwnStatus(reply, exchange) {
       exchange.responded(isResponse(payload) ? payload.status : reply.statusCode);
     }
     return sendOn(payload);
+  };
+}
+
+/**
+ * A handler that returns or awaits `reply` waits until it is sent. That is no work, and must not keep the claim from ending first.
+ * @param {FastifyReply} reply @param {NodeExchange} exchange @returns {void}
+ */
+function settleWhenHeld(reply, exchange) {
+  const whenSent = reply.then.bind(reply);
+  reply.then = (fulfilled, rejected) => {
+    /** @type {Promise<void>} */
+    const settled = new Promise((resolve, reject) => {
+      whenSent(resolve, reject);
+      exchange.whenHeld(resolve);
+    });
+    settled.then(fulfilled, rejected ?? ((error) => reply.log.warn(error)));
   };
 }
 

@@ -2,9 +2,20 @@
 "use strict";
 const { demand } = require("../options.cjs");
 const { Guard, runOf } = require("./guard.cjs");
+const { Operations } = require("./operations.cjs");
 const { WebRequest, runHandler, toResponse } = require("./web-exchange.cjs");
 
 /** @template {Request} [R=Request] @typedef {import("./options.cjs").Options<R>} Options */
+
+/** Those of the wrappers that are made in one go. A later one may be a reloaded handler. @type {Operations | undefined} */
+let operations;
+
+/** A wrapper knows no route, but its handler's source stands for one. @param {Guard} guard @param {Function} handler @returns {void} */
+function checkRecover(guard, handler) {
+  if (!operations) void Promise.resolve().then(() => (operations = undefined));
+  operations ??= new Operations();
+  operations.add(String(handler), handler.name || "a handler", guard.use);
+}
 
 /**
  * Runs `handler` once per key, and gives every retry the first response. `path:NAME` looks in `params` of the second argument.
@@ -16,6 +27,7 @@ const { WebRequest, runHandler, toResponse } = require("./web-exchange.cjs");
 function withIdempotency(options, handler) {
   const guard = new Guard(options);
   demand(typeof handler === "function", "handler", "a function");
+  checkRecover(guard, handler);
   return /** @this {unknown} */ async function (original, ...args) {
     const [source, params] = [new WebRequest(original), await args[0]?.params];
     /** @param {string} name */

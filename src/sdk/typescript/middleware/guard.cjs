@@ -11,16 +11,18 @@ const { firstSentText } = require("../first-sent.cjs");
 const { warn, warnOnce } = require("../log.cjs");
 const { demand, textOf } = require("../options.cjs");
 const { chooseTrace } = require("../trace.cjs");
+const { instabilityOf } = require("./caller.cjs");
 const { claim } = require("./claim.cjs");
-const { settingsOf } = require("./options.cjs");
-const { noCaller, noKey, reformat, unverified } = require("./refusals.cjs");
+const { settingsOf, settingsOfOtherMethods } = require("./options.cjs");
+const { noCaller, noKey, reformat, unprotectable, unstableCaller, unverified } = require("./refusals.cjs");
 const { NODE_BODY_BYTES_MAX, digestOf } = require("./request-body.cjs");
-const { firstSentHeaders } = require("./route.cjs");
+const { SIGNATURE_HEADERS, firstSentHeaders } = require("./route.cjs");
 
 /** @import { Answer } from "../calls.cjs" */
 /** @import { Attempt } from "./attempt.cjs" */
 /** @import { Admission } from "./claim.cjs" */
 /** @import { Message } from "./responses.cjs" */
+/** @import { Settings } from "./options.cjs" */
 /** @import { Run } from "../run.cjs" */
 /**
  * A request, as each framework presents it.
@@ -38,12 +40,9 @@ const { firstSentHeaders } = require("./route.cjs");
  */
 
 const OVERRIDE_HEADERS = ["x-http-method-override", "x-http-method", "x-method-override"];
-const UNSAFE_METHODS = ["POST", "PUT", "PATCH", "DELETE"];
 const SAFE_METHODS = ["GET", "HEAD", "OPTIONS", "TRACE"];
 /** What `String` makes of a missing id. All clients would share it. */
 const NO_CALLER = ["", "null", "undefined"];
-/** What `String` makes of an object. */
-const OBJECT_TEXT = /\[object \w+\]/;
 
 /** The requests that run under a claim. @type {WeakMap<object, { guard: Guard, attempt: Attempt }>} */
 const claimed = new WeakMap();
@@ -60,18 +59,17 @@ const runOf = (request) => attemptOf(request)?.run;
 /** One middleware, with its options. */
 class Guard {
   #settings;
-  #sentHeaders;
-  #unreportedMethods = new Set(UNSAFE_METHODS);
+  #ofOtherMethods;
   /** Whether no request has shown yet that the name of the key's header is right. */
   #mayBeMisspelt;
 
   /** @param {import("./options.cjs").Options<any>} options */
   constructor(options) {
     this.#settings = settingsOf(options);
-    const { key, route } = this.#settings;
-    const ofRoute = [...key.headers, ...(route.fingerprint_headers ?? [])];
-    ofRoute.push(...firstSentHeaders(route.first_sent_from));
-    this.#sentHeaders = [...new Set(["content-type", "content-encoding", ...OVERRIDE_HEADERS, ...ofRoute])];
+    this.#ofOtherMethods = settingsOfOtherMethods(options);
+    const { key, route, operation, recovery } = this.#settings;
+    /** @type {import("./operations.cjs").Use} */
+    this.use = { operation, recover: recovery };
     this.#mayBeMisspelt = route.required === false && key.place === "header" && key.name !== "idempotency-key";
   }
 
@@ -82,29 +80,37 @@ class Guard {
 
   /** @param {View} view @returns {boolean} */
   covers(view) {
-    if (!this.#isListed(view) && !this.#isOptional(view)) {
-      this.#reportIgnoredKey(view);
-      return false;
-    }
+    const settings = this.#settingsFor(view);
+    if (!settings) return false;
+    if (this.#isUncheckedGrpc(view)) return this.#hasKeyHeader(view) && !this.#isExempt(view);
+    return !this.#isExempt(view) && (settings === this.#settings || this.needsBody(view));
+  }
+
+  /** Whether it covers a request that may have a key. @param {View} view @returns {boolean} */
+  wouldClaim(view) {
+    const { key } = this.#settingsFor(view) ?? this.#settings;
+    if (key.place === "path") return this.#settingsFor(view) !== undefined && !this.#isExempt(view);
+    return !lacksKey(key, view) && this.covers(view);
+  }
+
+  /** Undefined for a safe method that needs no key. @param {View} view @returns {Settings | undefined} */
+  #settingsFor(view) {
+    const { route, verify, methods } = this.#settings;
+    const used = methodsOf(view);
+    // A webhook's handler relies on the signature, whatever the method.
+    if ((route.webhook && (verify || route.secret)) || used.some((method) => methods.includes(method))) return this.#settings;
+    return used.every((method) => SAFE_METHODS.includes(method)) ? undefined : this.#ofOtherMethods;
+  }
+
+  /** Any sender can choose that type, so it must not evade a signature. @param {View} view @returns {boolean} */
+  #isUncheckedGrpc(view) {
     const isGrpc = view.isHttp2 && /^application\/grpc\s*($|[+;])/i.test(view.header("content-type").join());
-    if (isGrpc && !this.#settings.verify) { // Any sender can choose that type.
-      warnOnce("gRPC calls pass unprotected: use execute in their handlers");
-      return false;
-    }
-    return !this.#isExempt(view);
+    return isGrpc && !this.#settings.verify && !this.#settings.route.secret;
   }
 
-  /** Whether `methods` names its method. @param {View} view @returns {boolean} */
-  #isListed(view) {
-    // A webhook's handler relies on `verify`, whatever the method.
-    if (this.#settings.route.webhook && this.#settings.verify) return true;
-    return methodsOf(view).some((method) => this.#settings.methods.includes(method));
-  }
-
-  /** Whether `strict` protects it, if it turns out to have a key. @param {View} view @returns {boolean} */
-  #isOptional(view) {
-    if (!this.#settings.coversAllUnsafeMethods || methodsOf(view).every((method) => SAFE_METHODS.includes(method))) return false;
-    return !this.#isExempt(view) && this.needsBody(view);
+  /** @param {View} view @returns {boolean} */
+  #hasKeyHeader(view) {
+    return [...this.#settings.key.headers, "idempotency-key"].some((name) => view.header(name).length > 0);
   }
 
   /** @param {View} view @returns {boolean} */
@@ -114,24 +120,10 @@ class Guard {
     return isExempt;
   }
 
-  /** @param {View} view @returns {void} */
-  #reportIgnoredKey(view) {
-    const { key, methods } = this.#settings;
-    if (!this.#unreportedMethods.has(view.method) || key.place !== "header" || this.#lacksKey(view)) return;
-    if (claimed.has(view.request()) || this.#isExempt(view)) return;
-    this.#unreportedMethods.delete(view.method);
-    warn(`a ${view.method} request with ${key.name} passes unprotected`, `methods has only ${methods.join(", ")}`);
-  }
-
   /** Whether `admit` may read the body. @param {View} view @returns {boolean} */
   needsBody(view) {
-    return this.#settings.verify !== undefined || !this.#lacksKey(view);
-  }
-
-  /** Whether the head of the request shows that it has no key. @param {View} view @returns {boolean} */
-  #lacksKey(view) {
-    const { place, name } = this.#settings.key;
-    return place === "header" ? view.header(name).length === 0 : place === "path" && isAbsent(view.parameter(name));
+    const { verify, key } = this.#settingsFor(view) ?? this.#settings;
+    return !this.#isUncheckedGrpc(view) && (verify !== undefined || !lacksKey(key, view));
   }
 
   /** Notes that a handler gets this request. @param {object} request @param {Attempt} attempt @returns {void} */
@@ -166,27 +158,28 @@ class Guard {
 
   /** @param {View} view @returns {Promise<Admission>} */
   async #admit(view) {
-    const { client = defaultClient(), operation, key: source, value, label, first_sent, recovery, verify } = this.#settings;
-    const route = this.#isListed(view) ? this.#settings.route : { ...this.#settings.route, required: false };
-    const lacksKey = this.#lacksKey(view);
-    this.#reportUnseenHeader(lacksKey);
-    if (lacksKey && (route.required !== false || !verify)) return this.#withoutKey(route);
+    if (this.#isUncheckedGrpc(view)) return { answer: unprotectable() };
+    const settings = this.#settingsFor(view) ?? this.#settings;
+    const { client = defaultClient(), operation, route, key: source, value, label, first_sent, recovery, verify } = settings;
+    const isKeyless = lacksKey(source, view);
+    this.#reportUnseenHeader(isKeyless);
+    if (isKeyless && (route.required !== false || !verify)) return withoutKey(settings);
 
-    const tenant = lacksKey ? "" : await this.#tenantOf(view, this.#settings.tenant ?? client._tenant);
-    if (tenant === undefined) return { answer: noCaller() };
+    const tenant = isKeyless ? "" : await this.#tenantOf(view, settings.tenant ?? client._tenant);
+    if (typeof tenant !== "string") return { answer: tenant };
 
     // The signature comes before anything that acts on the body.
     const body = await view.body(this.requestBytes);
     if ("refusal" in body) return { answer: body.refusal };
     const { strictRequest = view.request } = view;
     if (verify && !(await isVerified(() => verify(strictRequest(), body.bytes), operation))) return { answer: unverified() };
-    if (lacksKey) return {};
+    if (isKeyless) return {};
 
     /** @type {Answer} */
     const members = { tenant, operation, route };
     if (source.find || source.place === "path") {
       const key = source.find ? await source.find(strictRequest(), body.bytes) : view.parameter(source.name);
-      if (isAbsent(key)) return this.#withoutKey(route);
+      if (isAbsent(key)) return withoutKey(settings);
       if (types.isUint8Array(key)) Object.assign(members, { key: Buffer.from(key).toString("base64"), key_encoding: "base64" });
       else members.key = textOfId("the key", key);
     }
@@ -199,54 +192,67 @@ class Guard {
     members.trace = chooseTrace({ trace: view.header("traceparent").join() }, undefined) ?? undefined;
     members.traceparent = client._traceOf(members);
     const parameters = source.parameters?.length ? parametersOf(view, source.parameters) : undefined;
-    const http = () => ({ ...this.#describe(view, body), parameters });
-    return claim(client, this.#settings, members, http, (doubt) => recovery?.lookUp(strictRequest(), doubt, body.bytes));
+    const http = () => ({ ...describe(settings, view, body), parameters });
+    return claim(client, settings, members, http, (doubt) => recovery?.lookUp(strictRequest(), doubt, body.bytes));
   }
 
-  /** @param {boolean} lacksKey @returns {void} */
-  #reportUnseenHeader(lacksKey) {
+  /** @param {boolean} isKeyless @returns {void} */
+  #reportUnseenHeader(isKeyless) {
     const { operation, key } = this.#settings;
-    if (this.#mayBeMisspelt && lacksKey) {
+    if (this.#mayBeMisspelt && isKeyless) {
       warn(`a request for ${operation} runs unprotected`, `no request has had the header ${key.name} yet. Check key_from`);
     }
     this.#mayBeMisspelt = false;
   }
 
-  /** @param {{ required?: boolean }} route @returns {Admission} */
-  #withoutKey(route) {
-    const { key } = this.#settings;
-    return route.required === false ? {} : { answer: noKey(key.place === "header" ? key.name : "key") };
-  }
-
-  /** @param {View} view @param {string} parent @returns {Promise<string | undefined>} */
+  /** The tenant, or a refusal. @param {View} view @param {string} parent @returns {Promise<string | Message>} */
   async #tenantOf(view, parent) {
     const { caller } = this.#settings;
     if (caller === "one") return parent;
     const name = textOfId("what caller returns", (await caller(view.request())) ?? "");
-    const isObject = OBJECT_TEXT.test(name);
-    if (isObject) warnOnce("requests are refused, since caller returns the text of an object: return its id");
-    if (isObject || NO_CALLER.includes(name.trim())) return undefined;
+    if (NO_CALLER.includes(name.trim())) return noCaller();
+
+    const instability = instabilityOf(name);
+    if (instability) {
+      warnOnce(`requests are refused, since caller returns ${instability}: return the id of the client`);
+      return unstableCaller();
+    }
     return `${parent}/${/^[a-z0-9._-]{1,63}$/.test(name) ? name : sha256(name)}`;
   }
+}
 
-  /** The member `http` of a claim. @param {View} view @param {{ bytes: Buffer, isDecoded?: boolean }} body @returns {Answer} */
-  #describe(view, { bytes, isDecoded }) {
-    const names = this.#sentHeaders.filter((name) => !isDecoded || name !== "content-encoding");
-    const { key, route } = this.#settings;
-    const sent = route.webhook && !key.isInBody ? Buffer.alloc(0) : bytes; // Deliveries are not compared.
-    const isLarge = sent.length > NODE_BODY_BYTES_MAX;
-    const { method, runsAs = method } = view;
-    const target = view.target.replace(/^https?:\/\/[^/?]*\/?/i, "/");
-    return {
-      // An override in a place that a node does not know must still count.
-      method: runsAs === method || overridesOf(view).includes(runsAs) ? method : runsAs,
-      host: view.host,
-      target: target.replace(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`),
-      headers: names.flatMap((name) => view.header(name).map((line) => [name, line])),
-      body: isLarge ? "" : sent.toString("base64"),
-      body_sha256: isLarge ? digestOf(sent, view.header("content-type").join()) : undefined,
-    };
-  }
+/** Whether the head of the request shows that it has no key. @param {Settings["key"]} key @param {View} view @returns {boolean} */
+function lacksKey({ place, name }, view) {
+  return place === "header" ? view.header(name).length === 0 : place === "path" && isAbsent(view.parameter(name));
+}
+
+/** @param {Settings} settings @returns {Admission} */
+function withoutKey({ route, key }) {
+  return route.required === false ? {} : { answer: noKey(key.place === "header" ? key.name : "key") };
+}
+
+/**
+ * The member `http` of a claim.
+ * @param {Settings} settings @param {View} view @param {{ bytes: Buffer, isDecoded?: boolean }} body @returns {Answer}
+ */
+function describe({ key, route }, view, { bytes, isDecoded }) {
+  const ofRoute = [...key.headers, ...(route.fingerprint_headers ?? []), ...firstSentHeaders(route.first_sent_from)];
+  const names = new Set(["content-type", "content-encoding", ...OVERRIDE_HEADERS, ...ofRoute, ...(route.secret ? SIGNATURE_HEADERS : [])]);
+  if (isDecoded) names.delete("content-encoding");
+
+  const sent = route.webhook && !key.isInBody && !route.secret ? Buffer.alloc(0) : bytes; // Deliveries are not compared.
+  const isLarge = sent.length > NODE_BODY_BYTES_MAX;
+  const { method, runsAs = method } = view;
+  const target = view.target.replace(/^https?:\/\/[^/?]*\/?/i, "/");
+  return {
+    // An override in a place that a node does not know must still count.
+    method: runsAs === method || overridesOf(view).includes(runsAs) ? method : runsAs,
+    host: view.host,
+    target: target.replace(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`),
+    headers: [...names].flatMap((name) => view.header(name).map((line) => [name, line])),
+    body: isLarge ? "" : sent.toString("base64"),
+    body_sha256: isLarge ? digestOf(sent, view.header("content-type").join()) : undefined,
+  };
 }
 
 /** @param {unknown} key @returns {boolean} */

@@ -3,10 +3,14 @@
 const { warn } = require("../log.cjs");
 const { REPLACED } = require("./attempt.cjs");
 const { HeldResponse } = require("./held-response.cjs");
+const { isRoute, unwrapped } = require("./hono-order.cjs");
 const { isCorsHeader } = require("./responses.cjs");
-const { isCatchAll, wasPassedOn } = require("./routing.cjs");
+const { wasPassedOn } = require("./routing.cjs");
 
 /** @import { Context } from "hono" */
+
+/** Hono's own checks. They have no effect, and answer with an error instead of calling the next handler. */
+const CHECKS = ["basicAuth", "bearerAuth", "bodyLimit", "csrf", "jwk", "jwt"];
 
 /**
  * @param {Context} c After the handlers. @param {number} ownIndex The middleware's among the matched routes.
@@ -19,12 +23,14 @@ function routingOf({ req, res: { status } }, ownIndex, middleware) {
   const fellThrough = status === 404 && req.routeIndex === routes.length - 1 && unwrapped(last.handler).length > 1;
   if (fellThrough && unwrapped(last.handler) === middleware) return "unmatched";
 
-  const entered = routes.slice(ownIndex + 1, req.routeIndex + 1).filter(({ method, path }) => method !== "ALL" || !isCatchAll(path));
+  const after = routes.slice(ownIndex + 1, req.routeIndex + 1);
+  const isCheck = (/** @type {Function} */ handler) => handler.length === 2 && CHECKS.includes(handler.name);
+  const hasOnlyChecked = after.length > 0 && after.every(({ handler }) => isCheck(unwrapped(handler)));
+  if (hasOnlyChecked && [401, 403, 413].includes(status)) return "refused";
+
+  const entered = after.filter(isRoute);
   return wasPassedOn(entered.map(({ path }) => path), fellThrough ? undefined : last?.path, status) ? "passed_on" : undefined;
 }
-
-/** `app.route` wraps the handlers of an application with its own `onError`. @param {any} handler @returns {Function} */
-const unwrapped = (handler) => (handler.__COMPOSED_HANDLER ? unwrapped(handler.__COMPOSED_HANDLER) : handler);
 
 /**
  * Under `@hono/node-server`, the server's own response shows when outer middleware has finished. Elsewhere nothing does.

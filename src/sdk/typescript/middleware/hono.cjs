@@ -2,12 +2,23 @@
 "use strict";
 const { Guard, attemptOf, runOf } = require("./guard.cjs");
 const { afterOuterMiddleware, routingOf } = require("./hono-context.cjs");
+const { OrderCheck } = require("./hono-order.cjs");
 const { headOf } = require("./node-exchange.cjs");
+const { Operations, demandOneRoute } = require("./operations.cjs");
 const { bodyFrom } = require("./request-body.cjs");
+const { isCatchAll } = require("./routing.cjs");
 const { WebRequest, runHandler, toResponse } = require("./web-exchange.cjs");
 
 /** @import { Context, Env, MiddlewareHandler } from "hono" */
 /** @template {Env} [E=any] @typedef {import("./options.cjs").Options<Context<E>>} Options */
+
+const UNSEEN_STREAM = "Hono hides whether the callback of a stream has failed: wrap it in showErrors from hapax/hono";
+
+const order = new OrderCheck((c) => viewOf(c, new WebRequest(c.req.raw)));
+/** Hono shows a route only when a request takes it. */
+const operations = new Operations();
+/** The contexts whose stream has `showErrors`. @type {WeakSet<Context>} */
+const showing = new WeakSet();
 
 /**
  * Runs the handlers after it once per key, and gives every retry the first response. Its functions are given the context.
@@ -15,7 +26,11 @@ const { WebRequest, runHandler, toResponse } = require("./web-exchange.cjs");
  */
 function idempotency(options) {
   const guard = new Guard(options);
-  return async function hapaxIdempotency(c, next) {
+
+  /** @type {MiddlewareHandler<E>} */
+  async function hapaxIdempotency(c, next) {
+    order.wrap(c);
+    checkRecover(c, guard);
     const source = new WebRequest(c.req.raw);
     const view = viewOf(c, source);
     if (guard.isNested(view)) return next();
@@ -36,22 +51,38 @@ function idempotency(options) {
     } finally {
       if (attempt && encodings !== undefined) c.req.raw.headers.set("accept-encoding", encodings); // For `compress`.
     }
-  };
+  }
+  order.add(hapaxIdempotency, guard);
+  return hapaxIdempotency;
+}
+
+/** @param {Context} c @param {Guard} guard @returns {void} */
+function checkRecover({ req }, guard) {
+  const { method, path } = req.matchedRoutes[req.routeIndex];
+  if (guard.use.recover) demandOneRoute(!isCatchAll(path));
+  if (method !== "GET") operations.add(`${method} ${path}`, `${method} ${path}`, guard.use);
 }
 
 /**
  * For the callback of `stream`, `streamText` or `streamSSE`, which catch its error and end the body as if it were whole:
- * `streamSSE(c, showErrors(c, async (stream) => …))`. An error then leaves the key in doubt.
+ * `streamSSE(c, showErrors(c, async (stream) => …))`. Without it, such a response leaves the key in doubt.
  * @template {unknown[]} A @param {Context} c @param {(...args: A) => unknown} callback @returns {(...args: A) => Promise<void>}
  */
 function showErrors(c, callback) {
+  showing.add(c);
   return async (...args) => {
-    try {
-      await callback(...args);
-    } catch (error) {
-      attemptOf(c)?.ended("broken");
-      throw error;
-    }
+    const attempt = attemptOf(c);
+    const run = async () => callback(...args);
+    await (attempt ? attempt.follow(run, () => attempt.failedLate()) : run());
+  };
+}
+
+/** Hono's helpers pass their stream, and nothing else, to `newResponse`. @param {Context} c @returns {void} */
+function watchStreams(c) {
+  const { newResponse } = c;
+  c.newResponse = (/** @type {any[]} */ ...args) => {
+    if (args.length === 1 && args[0] instanceof ReadableStream && !showing.has(c)) attemptOf(c)?.spoil(UNSEEN_STREAM);
+    return Reflect.apply(newResponse, c, args);
   };
 }
 
@@ -59,6 +90,7 @@ function showErrors(c, callback) {
 async function handle(c, request, next, middleware) {
   const ownIndex = c.req.routeIndex;
   c.req.raw = request;
+  if (middleware) watchStreams(c);
   await next();
   if (!c.finalized) throw new Error("the handler returned no Response"); // `c.res` would make up a 200.
   const { res: response, error } = c;

@@ -1,14 +1,12 @@
 /**
- * A middleware's claim with one nonce, which carries the mark if the nodes take that.
+ * A middleware's claim with one nonce, which carries the mark where it can.
  *
  * Contract: the rules are those of `execute`. The node finds the key, so the nonce is given up by sending the same request again.
  */
 "use strict";
 const { randomUUID } = require("../builtins.cjs").crypto;
 const { now } = require("../calls.cjs");
-const { refusesMark } = require("../marking.cjs");
 const { Sends } = require("../sends.cjs");
-const { callNode } = require("./node-calls.cjs");
 
 /** @import { Answer } from "../calls.cjs" */
 /** @import { Client } from "../client.cjs" */
@@ -17,18 +15,14 @@ const { callNode } = require("./node-calls.cjs");
 const MARKING_BYTES_MAX = 16 << 10;
 
 /**
- * As `callNode`, with a new nonce. A grant that it returns must get a holder. After an error that `passes`, the request runs
+ * Claims with a new nonce. A grant that it returns must get a holder. After an error that `passes`, the request runs
  * unprotected, so its claim is not given up.
  * @param {Client} client @param {Answer} members @param {boolean} mark @param {(error: any) => boolean} passes @returns {Promise<Answer>}
  */
 async function claimOnce(client, members, mark, passes) {
-  const claim = { ...members, nonce: randomUUID() };
-  const marks = client._marks;
+  const claim = { ...members, nonce: randomUUID(), mark: false };
   const asksForMark = mark && !members.wait_ms && Buffer.byteLength(members.http.body, "base64") <= MARKING_BYTES_MAX;
-  const isTaken = marks.areTakenFromMiddleware && marks.areUsable;
-  const answer = await (asksForMark && isTaken ? claimMarking(client, claim, passes) : callNode(client, "claim", claim));
-  if (answer.reply === "granted") marks.areTakenFromMiddleware = answer.takes_mark === true;
-  return answer;
+  return asksForMark && client._marks.areUsable ? claimMarking(client, claim, passes) : client._callHttp("claim", claim);
 }
 
 /** @param {Client} client @param {Answer} claim @param {(error: any) => boolean} passes @returns {Promise<Answer>} */
@@ -37,14 +31,14 @@ async function claimMarking(client, claim, passes) {
   const until = now() + claim.timeout_ms;
   const notAfterMs = Math.ceil(Date.now() + claim.timeout_ms);
   /** @param {number} [timeout_ms] */
-  const release = (timeout_ms) => client._callHttp("release", { ...claim, timeout_ms, _sends: new Sends() });
+  const release = (timeout_ms) => client._callHttp("release", { ...claim, mark: undefined, timeout_ms, _sends: new Sends() });
 
   let willRun = false;
   try {
-    const answer = await callNode(client, "claim", { ...claim, mark: true, not_after_ms: notAfterMs, _sends: sends }).catch((error) => {
-      if (!refusesMark(error)) throw error;
+    const answer = await client._callHttp("claim", { ...claim, mark: true, not_after_ms: notAfterMs, _sends: sends }).catch((error) => {
+      if (error.reply !== "too_late") throw error;
       client._marks.refused();
-      return callNode(client, "claim", { ...claim, timeout_ms: Math.max(until - now(), 0) });
+      return client._callHttp("claim", { ...claim, timeout_ms: Math.max(until - now(), 0) });
     });
     willRun = answer.reply === "granted";
     if (answer.reply !== "in_doubt" || !sends.mayHaveEffect) return answer;

@@ -26,10 +26,12 @@ const taps = new WeakMap();
 const bodies = new WeakMap();
 /** @type {WeakSet<object>} */
 const intercepted = new WeakSet();
+/** Settles when all interceptors of a request have ended. @type {WeakMap<object, Promise<void>>} */
+const chains = new WeakMap();
 
 /**
  * Runs the application's handlers once per key, and gives every retry the first response. Call it before `listen` or `init`, and
- * before you add a body parser. `strict` is true unless you set it.
+ * before you add a body parser.
  * @template [R=any] The platform's request. @param {INestApplication} app @param {Options<R>} options @returns {void}
  */
 function useIdempotency(app, options) {
@@ -48,6 +50,38 @@ function useIdempotency(app, options) {
   else app.use(hapaxIdempotency);
 
   app.useGlobalInterceptors({ intercept: (context, next) => intercept(routes, context, next) });
+  Reflect.get(app, "config").getGlobalInterceptors().unshift({ intercept: watchChain });
+}
+
+/**
+ * The outermost interceptor. A handler with `@Res()` responds before the others have ended, and one of them may still commit.
+ * @param {ExecutionContext} context @param {CallHandler} next @returns {Observable<unknown>}
+ */
+function watchChain(context, next) {
+  const handled = next.handle();
+  if (context.getType() !== "http") return handled;
+
+  const Kind = /** @type {typeof Observable} */ (handled.constructor);
+  return new Kind((subscriber) => {
+    /** @type {(error: unknown) => void} */
+    let fail = () => undefined;
+    /** @type {Promise<void>} */
+    const chain = new Promise((resolve, reject) => {
+      fail = reject;
+      subscriber.add(() => resolve());
+    });
+    chain.catch(() => undefined); // NestJS handles the error.
+    chains.set(context.getArgByIndex(0), chain);
+
+    return handled.subscribe({
+      next: (value) => subscriber.next(value),
+      complete: () => subscriber.complete(),
+      error(error) {
+        fail(error);
+        subscriber.error(error);
+      },
+    });
+  });
 }
 
 /**
@@ -79,15 +113,15 @@ function intercept(routes, context, next) {
   return new Kind((subscriber) => {
     if (intercepted.has(request)) throw new Error("an interceptor tried to run a protected handler again");
     intercepted.add(request);
-    protect(guard, view, response, handled, subscriber).catch((error) => subscriber.error(error));
+    protect(guard, view, response, next, subscriber).catch((error) => subscriber.error(error));
   });
 }
 
 /**
- * @param {Guard} guard @param {View} view @param {any} response @param {Observable<unknown>} handled
+ * @param {Guard} guard @param {View} view @param {any} response @param {CallHandler} next
  * @param {Subscriber<unknown>} subscriber @returns {Promise<void>}
  */
-async function protect(guard, view, response, handled, subscriber) {
+async function protect(guard, view, response, next, subscriber) {
   const request = view.request();
   const res = rawOf(response);
   let hasResult = false;
@@ -104,7 +138,9 @@ async function protect(guard, view, response, handled, subscriber) {
     return subscriber.complete();
   }
 
-  let hasEnded = false;
+  let [hasEnded, hasFailed] = [false, false];
+  // NestJS runs the handler in the context in which `handle` is called.
+  const handled = attempt ? attempt.call(() => next.handle()) : next.handle();
   const subscription = handled.subscribe({
     next(value) {
       hasResult = true;
@@ -113,7 +149,7 @@ async function protect(guard, view, response, handled, subscriber) {
       subscriber.next(value);
     },
     error(error) {
-      hasResult = hasEnded = true;
+      hasResult = hasEnded = hasFailed = true;
       exchange.failed({ error, isDeliberate: isDeliberate(error), isHandled: true, isThrottled: error?.name === "ThrottlerException" });
       // NestJS would end half a response as if it were whole.
       if (attempt?.isShadow === false && res.headersSent && !res.writableEnded) res.destroy();
@@ -124,7 +160,10 @@ async function protect(guard, view, response, handled, subscriber) {
       subscriber.complete();
     },
   });
-  exchange.follow(() => new Promise((resolve) => subscription.add(() => resolve(undefined))));
+  const ended = new Promise((resolve) => subscription.add(() => resolve(undefined)));
+  const chain = chains.get(request)?.catch((error) => hasFailed || Promise.reject(error)); // An error of the handler counts once.
+  exchange.follow(() => ended);
+  Promise.resolve(exchange.follow(() => chain)).catch(() => undefined);
 
   subscriber.add(() => {
     // After a hang-up, NestJS cancels a handler that returns an Observable, and makes no response.

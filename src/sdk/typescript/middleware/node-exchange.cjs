@@ -10,7 +10,6 @@ const { REPLACED } = require("./attempt.cjs");
 const { holdOutput, isWrapped } = require("./held-output.cjs");
 const { HeldResponse } = require("./held-response.cjs");
 const { setHead } = require("./node-headers.cjs");
-const { RunningHandlers } = require("./running-handlers.cjs");
 
 /** @import { IncomingMessage, ServerResponse } from "node:http" */
 /** @import { Attempt, Failure } from "./attempt.cjs" */
@@ -47,9 +46,6 @@ class NodeExchange {
   /** @type {Failure | undefined} */ #failure;
   /** @type {Attempt | undefined} */ #attempt;
   /** The status of the handler, before any hook. @type {number | undefined} */ #ownStatus;
-  #handlers = new RunningHandlers();
-  #hasFailedLate = false;
-  #isEventRecorded = false;
   /** Set by a framework that shows the routes which a request takes. @type {(status: number) => Routing} */
   routingOf = () => undefined;
 
@@ -97,13 +93,13 @@ class NodeExchange {
 
   /** Notes an error on its way through the error handlers. The first one counts. @param {Failure} failure @returns {void} */
   failed(failure) {
-    if (this.#res.headersSent) this.#failedLate();
-    else this.#failure = { ...(this.#failure ?? failure), isHandled: failure.isHandled };
+    if (!this.#res.headersSent) this.#failure = { ...(this.#failure ?? failure), isHandled: failure.isHandled };
+    else if (failure.error === this.#failure?.error) this.#held?.breakOff(); // An error handler has responded, and passes it on.
+    else this.#failedLate();
   }
 
   #failedLate() {
-    if (this.#isEventRecorded && !this.#hasFailedLate) this.#attempt?.failedAfterEnd();
-    this.#hasFailedLate = true;
+    this.#attempt?.failedLate();
     this.#held?.breakOff();
   }
 
@@ -138,13 +134,18 @@ class NodeExchange {
 
   /** Whether `follow` does more than call. @returns {boolean} */
   get followsHandlers() {
-    return this.#attempt?.isWebhook === true;
+    return this.#attempt !== undefined;
   }
 
-  /** Calls a handler. A webhook's may work on after its answer, so its claim waits. @param {() => unknown} handle @returns {unknown} */
+  /** Calls a handler. It may work on after its response, so the claim waits. @param {() => unknown} handle @returns {unknown} */
   follow(handle) {
-    if (!this.followsHandlers) return handle();
-    return this.#handlers.call(handle, () => this.#res.headersSent && this.#failedLate());
+    if (!this.#attempt) return handle();
+    return this.#attempt.follow(handle, () => this.#res.headersSent && this.#failedLate());
+  }
+
+  /** Acts once the handler has given a whole response that is still held. @param {() => void} act @returns {void} */
+  whenHeld(act) {
+    void this.#held?.message.then(() => this.#held?.isEnded && act());
   }
 
   /** Acts at once, unless a complete response is still held. @param {() => void} act @returns {void} */
@@ -170,17 +171,17 @@ class NodeExchange {
     if (!message) return held.flush(await attempt.crash("the response broke off"));
     const end = this.#judge(attempt, held, message);
 
-    // A success is recorded only when the work is over. Neither a stream nor a webhook's answer waits for that.
-    const isEventAnswered = attempt.isWebhook && message.status < 300;
-    if (isEventAnswered && !this.#handlers.isEmpty) await new Promise((resolve) => setImmediate(resolve));
-    const worksOn = isEventAnswered && !this.#handlers.isEmpty;
-    if (worksOn && held.isEnded && hasOuterWrapper) {
-      await this.#endAfterWrappers(attempt, held, async () => undefined);
+    // A success is recorded only when the work is over. The response does not wait for that.
+    if (held.isEnded && attempt.waitsAfter(message.status)) await new Promise((resolve) => setImmediate(resolve));
+    const worksOn = attempt.waitsAfter(message.status);
+    if (worksOn && held.isEnded && hasOuterWrapper && message.status < 400) {
+      await this.#endAfterWrappers(attempt, held, () => attempt.answersEarly(message.status).then(() => undefined));
       return void (await end());
     }
     if (!held.isEnded || worksOn) {
       if (!held.isEnded) attempt.streams();
-      if (hasOuterWrapper) held.endAtFinish();
+      if (hasOuterWrapper && !held.isEnded) held.endAtFinish();
+      await attempt.answersEarly(message.status);
       const ended = end();
       held.flush();
       return void (await ended);
@@ -222,16 +223,11 @@ class NodeExchange {
     const routing = this.routingOf(status);
     if (this.#hasTimedOut()) attempt.spoil("the handler timed out");
     if (this.#ownStatus !== undefined && failure) attempt.spoil("the response broke off");
-    if (this.#ownStatus !== undefined && attempt.isFailure(this.#ownStatus, status)) attempt.replaced(this.#ownStatus, status);
+    if (this.#ownStatus !== undefined && attempt.isFailure(this.#ownStatus, status)) attempt.replaced(this.#ownStatus);
     if (status >= 400 && this.#isBodyLost) attempt.spoil("the client hung up before its body was parsed");
 
     return async () => {
       attempt.ended(await held.ending);
-      if (attempt.isWebhook && status < 300) {
-        await this.#handlers.finished();
-        if (this.#hasFailedLate) attempt.spoil("the handler failed after its answer");
-        this.#isEventRecorded = true;
-      }
       return attempt.respond(message, failure, routing);
     };
   }

@@ -20,6 +20,8 @@ const invalid = (field, why) => problem(400, "invalid", "the request cannot be p
 /** @param {string} field */
 const noKey = (field) => invalid(field, "is missing");
 const noCaller = () => invalid("caller", "is unknown");
+const unstableCaller = () => invalid("caller", "can change between tries: the service must name its client by an id");
+const unprotectable = () => invalid("key", "is not supported for this kind of request, such as gRPC");
 const unverified = () => invalid("signature", "is not valid");
 const unreadable = () => problem(400, "invalid", "the request body could not be read completely");
 /** @param {string} reply */
@@ -59,4 +61,4 @@ async function reformat(message, format) {
   }
 }
 
-module.exports = { noCaller, noKey, notClaimed, reformat, tooLarge, unavailable, unreadable, unverified };
+module.exports = { noCaller, noKey, notClaimed, reformat, tooLarge, unavailable, unprotectable, unreadable, unstableCaller, unverified };

@@ -3,7 +3,6 @@
 const { brandOf } = require("../classes.cjs");
 const { RESULT_BYTES } = require("../forms.cjs");
 const { demand } = require("../options.cjs");
-const { callNode } = require("./node-calls.cjs");
 const { SECRET_HEADERS } = require("./route.cjs");
 
 /** @import { Answer, Calls } from "../calls.cjs" */
@@ -103,7 +102,7 @@ function responseStore(calls, route) {
     const { message, content } = await buffer(/** @type {Response} */ (result), BUFFER_TIMEOUT_MS);
     discard(content);
     if (outcome === "rejected") message.headers.push([OUTCOME_HEADER, outcome]);
-    return callNode(calls, "resolve", { ...members, route, http: toWire(message) });
+    return calls._callHttp("resolve", { ...members, route, http: toWire(message) });
   };
 }
 

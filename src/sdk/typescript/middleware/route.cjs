@@ -8,13 +8,14 @@ const { demand, refuseUnknown } = require("../options.cjs");
 
 /**
  * @typedef {object} Route
- * @property {boolean} [strict] Whether a key is released only on proof that nothing happened. Left out, it warns and is false.
+ * @property {true} [strict] Does nothing: a key is always released only on proof that nothing happened.
  * @property {boolean} [required] Whether a request without a key is refused; true. Otherwise it runs unprotected.
  * @property {"stripe" | "github" | "shopify" | "standard" | "svix" | "twilio" | "adyen"} [webhook]
- *   The sender. Needs `on_failure` and its own `operation`.
- * @property {"retry" | "in_doubt"} [on_failure] Whether a webhook runs again after a failure.
+ *   The sender. Needs its own `operation`, and one of `secret`, `verify` and `verified_by_proxy`.
+ * @property {string} [secret] The secret with which a node checks the signature of a webhook's sender.
+ * @property {"retry" | "in_doubt"} [on_failure] Whether a webhook runs again after a failure; "in_doubt".
  * @property {boolean} [any_path] Whether a webhook's id at another path is the same event.
- * @property {boolean} [keep_body] Whether a webhook's replay has the body of the first response. Needs `verify`.
+ * @property {boolean} [keep_body] Whether a webhook's replay has the body of the first response. Needs `secret` or `verify`.
  * @property {"key" | "header" | `header:${string}`} [first_sent_from] Where a request says when it was first sent.
  * @property {readonly string[]} [only] JSON pointers to the members of the body that are compared.
  * @property {readonly string[]} [ignore] JSON pointers to members that are not.
@@ -22,7 +23,6 @@ const { demand, refuseUnknown } = require("../options.cjs");
  * @property {readonly string[]} [keep_headers] Further response headers to replay.
  * @property {readonly string[]} [drop_headers] Response headers not to replay.
  * @property {Record<number, "success" | "rejected" | "error" | "release" | "in_doubt">} [outcomes] What a status means.
- * @property {number} [shed_within_ms] Without `strict`, a 408 or 503 within this time releases the key; 500.
  */
 
 /** Where each sender puts the id of an event. */
@@ -36,7 +36,12 @@ const WEBHOOK_KEYS = {
   adyen: "json:/notificationItems", // The node joins the key from several members.
 };
 const OUTCOMES = ["success", "rejected", "error", "release", "in_doubt"];
-const SHED_WITHIN_MS_MAX = 60_000;
+const LIMITER_ADVICE = "let a limiter send Hapax-Outcome: release, or name its status in outcomes";
+/** What a node reads to check a signature. */
+const SIGNATURE_HEADERS = [
+  ...["stripe-signature", "x-hub-signature-256", "x-shopify-hmac-sha256", "x-twilio-signature"],
+  ...["webhook-id", "webhook-timestamp", "webhook-signature", "svix-id", "svix-timestamp", "svix-signature"],
+];
 
 /** Response headers that never leave the application. */
 const SECRET_HEADERS = ["authorization", "proxy-authorization", "set-cookie", "set-cookie2"];
@@ -51,9 +56,12 @@ const isToken = (name) => typeof name === "string" && /^[\w!#$%&'*+.^`|~-]+$/.te
 
 /** Returns a copy, with header names in lower case. @param {Route} route @returns {Route} */
 function checkRoute(route) {
-  const { only, ignore, fingerprint_headers, keep_headers, drop_headers, strict, any_path, keep_body, ...scalars } = route;
-  const { required, webhook, on_failure, outcomes, shed_within_ms, first_sent_from, ...others } = scalars;
+  const { only, ignore, fingerprint_headers, keep_headers, drop_headers, strict, any_path, keep_body, ...more } = route;
+  const { shed_within_ms, ...scalars } = /** @type {typeof more & { shed_within_ms?: unknown }} */ (more);
+  const { required, webhook, secret, on_failure, outcomes, first_sent_from, ...others } = scalars;
   refuseUnknown(others);
+  demand(strict === undefined || strict === true, "strict", `true or left out: ${LIMITER_ADVICE}`);
+  demand(shed_within_ms === undefined, "shed_within_ms", `left out: ${LIMITER_ADVICE}`);
   const lists = {
     only: pointers("only", only),
     ignore: pointers("ignore", ignore),
@@ -64,23 +72,22 @@ function checkRoute(route) {
   headerNames("drop_headers", drop_headers, lists.keep_headers ?? [], "is also in keep_headers");
   headerNames("first_sent_from", firstSentHeaders(first_sent_from), lists.fingerprint_headers ?? [], "is in fingerprint_headers");
   demand(!only?.length || !ignore?.length, "ignore", "left out if only is given");
-  for (const [name, flag] of Object.entries({ required, strict, any_path, keep_body })) {
+  for (const [name, flag] of Object.entries({ required, any_path, keep_body })) {
     demand(flag === undefined || typeof flag === "boolean", name, "true or false");
   }
-  const shed = shed_within_ms ?? 0;
-  demand(Number.isInteger(shed) && shed >= 0 && shed <= SHED_WITHIN_MS_MAX, "shed_within_ms", `from 0 to ${SHED_WITHIN_MS_MAX}`);
   if (outcomes !== undefined) checkOutcomes(outcomes, webhook !== undefined);
   if (webhook === undefined) {
-    demand(on_failure === undefined, "on_failure", "left out, except for a webhook");
+    for (const [name, given] of Object.entries({ on_failure, secret })) demand(given === undefined, name, "left out, except for a webhook");
     for (const [name, flag] of Object.entries({ any_path, keep_body })) demand(!flag, name, "left out, except for a webhook");
   } else {
     demand(Object.hasOwn(WEBHOOK_KEYS, webhook), "webhook", `one of ${Object.keys(WEBHOOK_KEYS).join(", ")}`);
-    demand(on_failure === "retry" || on_failure === "in_doubt", "on_failure", '"retry" or "in_doubt" for a webhook');
+    demand([undefined, "retry", "in_doubt"].includes(on_failure), "on_failure", '"retry" or "in_doubt"');
+    demand(secret === undefined || (typeof secret === "string" && secret.trim() !== ""), "secret", "a text that is not empty");
     for (const [name, list] of Object.entries(lists)) demand(!list?.length, name, "left out for a webhook");
   }
-  // An older node refuses these even if they are false.
-  const flags = { strict: strict || undefined, any_path: any_path || undefined, keep_body: keep_body || undefined };
-  return { ...structuredClone(scalars), ...lists, ...flags };
+  // A node of 0.3.0 needs `strict` and `on_failure`.
+  const stated = { strict: /** @type {const} */ (true), on_failure: webhook && (on_failure ?? "in_doubt") };
+  return { ...structuredClone(scalars), ...lists, ...stated, any_path: any_path || undefined, keep_body: keep_body || undefined };
 }
 
 /** The header that `first_sent_from` names, or none. @param {unknown} source @returns {string[]} */
@@ -127,4 +134,4 @@ function headerNames(option, list, refused, why) {
   return names;
 }
 
-module.exports = { SECRET_HEADERS, WEBHOOK_KEYS, checkRoute, firstSentHeaders, isToken, requestHeaders };
+module.exports = { SECRET_HEADERS, SIGNATURE_HEADERS, WEBHOOK_KEYS, checkRoute, firstSentHeaders, isToken, requestHeaders };

@@ -6,8 +6,9 @@
 "use strict";
 
 /**
- * `unmatched`: no route has had the request. `passed_on`: one has had it, and did not answer.
- * @typedef {"unmatched" | "passed_on" | undefined} Routing
+ * `unmatched`: no route has had the request. `passed_on`: one has had it, and did not answer. `refused`: a check of the framework
+ * has answered, and no code of the application has run since the claim.
+ * @typedef {"unmatched" | "refused" | "passed_on" | undefined} Routing
  */
 
 /** @param {string} path @returns {boolean} */

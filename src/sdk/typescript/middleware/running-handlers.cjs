@@ -1,4 +1,4 @@
-/** The handlers of one request that have not finished. A webhook's may work on after its answer. */
+/** The handlers of one request that have not finished. One may work on after its response. */
 "use strict";
 const { types } = require("../builtins.cjs").util;
 

@@ -72,7 +72,7 @@ async function runHandler(attempt, handle, defer) {
   if (!attempt || attempt.isShadow) return passOn((await handle()).response, attempt?.would);
   let response, failure, routing, message, content;
   try {
-    ({ response, failure, routing } = await handle());
+    ({ response, failure, routing } = await attempt.callAndWait(handle));
   } catch (error) {
     await attempt.fail(error);
     throw error;
@@ -91,6 +91,7 @@ async function runHandler(attempt, handle, defer) {
   const end = () => attempt.respond(message, failure, routing);
   const deferSuccess = message.status < 400 ? defer : undefined;
   if (content && !Buffer.isBuffer(content)) {
+    await attempt.answersEarly(message.status);
     deferSuccess?.(async () => undefined);
     content = followStream(content, Number(response.headers.get("content-length")), attempt, (ending) => {
       attempt.ended(ending);

@@ -13,7 +13,7 @@ import express4 from "express4";
 import { NothingHappened } from "hapax";
 import { idempotency, keepRawBody, rawBodyOf, runOf } from "hapax/express";
 import createError from "http-errors";
-import { EVENTS, HOOK, ONE, Order, STRICT, foreignError, serve, signal, warningsOf } from "../test-support/http.js";
+import { EVENTS, HOOK, ONE, Order, foreignError, serve, signal, warningsOf } from "../test-support/http.js";
 
 const echo = (req, res) => res.json({ body: req.body, raw: String(rawBodyOf(req)), token: runOf(req)?.token });
 class Busy extends Error {}
@@ -90,7 +90,7 @@ function tests(express) {
   const expire = (req) => Object.assign(req, { timedout: true }).emit("timeout");
 
   test("the quick 503 of connect-timeout leaves the key in doubt", async (t) => {
-    const order = await orderFor(t, timeout("1h"), idempotency({ ...ONE, shed_within_ms: 60_000 }), expire);
+    const order = await orderFor(t, timeout("1h"), idempotency({ ...ONE }), expire);
     assert.deepEqual([(await order.post()).status, await order.state()], [503, "in_doubt"]);
   });
 
@@ -131,7 +131,7 @@ function tests(express) {
     ["a foreign 404", foreignError(404), [], 404, "in_doubt"],
     ["a foreign 429 that a handler echoes", foreignError(429), respondWith(), 429, "in_doubt"],
     ["an echo with Hapax-Outcome", foreignError(402), respondWith(402, { "Hapax-Outcome": "rejected" }), 402, "completed"],
-    ["a 429 of http-errors", createError(429), [], 429, "open"],
+    ["a 429 of http-errors", createError(429), [], 429, "in_doubt"],
     ["a 500 of http-errors", createError(500), [], 500, "in_doubt"],
     ["a 503 of http-errors", createError(503), [], 503, "in_doubt"],
     ["an error that a handler makes a 302", new Error(), respondWith(302), 302, "in_doubt"],
@@ -139,6 +139,7 @@ function tests(express) {
     ["a foreign 402 that Express echoes", foreignError(402), (passed, _req, _res, next) => next(passed), 402, "in_doubt"],
     ["a retryable error with Hapax-Outcome", new Busy(), respondWith(202, { "Hapax-Outcome": "success" }), 202, "completed"],
     ["a 503 with Hapax-Outcome", createError(503), respondWith(503, { "Hapax-Outcome": "release" }), 503, "open"],
+    ["an error that a handler answers and passes on", new Error(), (passed, _req, res, next) => res.sendStatus(402) && next(passed), 402, "completed"],
     ["a dismissed error", new Error(), (_error, _req, _res, next) => next(), 404, "in_doubt"],
     ["NothingHappened", new NothingHappened(), [], 500, "open"],
     ["a retryable error", new Busy(), [], 500, "open"],
@@ -151,19 +152,18 @@ function tests(express) {
     });
   }
 
-  test("a 404 releases the key only if a route chose it, or none ran", async (t) => {
+  test("a 404 is stored only if a route chose it", async (t) => {
     const [notFound, pass] = [(_req, _res, next) => next(createError(404)), (_req, _res, next) => next()];
-    for (const [path, handlers, state] of [
-      ["/", (_, res) => res.status(201).sendFile(`${import.meta.dirname}/missing`), "in_doubt"],
-      ["/", (_, res, next) => res.sendFile(`${import.meta.dirname}/missing`, next), "in_doubt"],
-      ["/", (_, res) => res.sendFile(".hidden", { root: import.meta.dirname }), "in_doubt"],
-      ["/", (_req, _res, next) => Promise.reject().catch(next), "in_doubt"],
-      ["/", [pass, notFound], "open"],
-      ["/", (_, res, next) => res.sendStatus(404) && next(), "open"],
-      ["/other", echo, "open"],
+    for (const [handlers, state] of [
+      [(_, res) => res.status(201).sendFile(`${import.meta.dirname}/missing`), "in_doubt"],
+      [(_, res, next) => res.sendFile(`${import.meta.dirname}/missing`, next), "in_doubt"],
+      [(_, res) => res.sendFile(".hidden", { root: import.meta.dirname }), "in_doubt"],
+      [(_req, _res, next) => Promise.reject().catch(next), "in_doubt"],
+      [[pass, notFound], "completed"],
+      [(_, res, next) => res.sendStatus(404) && next(), "completed"],
     ]) {
       for (const last of [[], notFound]) {
-        const order = await orderFor(t, idempotency(ONE), express.Router().post(path, handlers), last);
+        const order = await orderFor(t, idempotency(ONE), express.Router().post("/", handlers), last);
         assert.deepEqual([(await order.post()).status, await order.state()], [404, state], String(handlers));
       }
     }
@@ -175,9 +175,9 @@ function tests(express) {
     const router = () => express.Router();
     for (const [routes, state] of [
       [router().post("/", pass).all(/.*/, answer(404)), "in_doubt"],
-      [router().post("/", pass).post("/", answer(404)), "open"],
-      [router().post("/", pass).use(answer(401)), "in_doubt"],
-      [router().all(/.*/, pass).post("/", answer(404)), "open"],
+      [router().post("/", pass).post("/", answer(404)), "completed"],
+      [router().post("/", pass).use((_, res) => res.set("www-authenticate", "Bearer").sendStatus(401)), "completed"],
+      [router().all(/.*/, pass).post("/", answer(404)), "completed"],
     ]) {
       const order = await orderFor(t, idempotency(ONE), routes);
       await order.post();
@@ -185,9 +185,9 @@ function tests(express) {
     }
   });
 
-  test("with strict, a 404 releases the key only if no route has matched", async (t) => {
+  test("a 404 releases the key only if no route has matched", async (t) => {
     const routes = express.Router().post("/missing", (_, res) => res.sendStatus(404)).use("/mounted", (_req, _res, next) => next());
-    const { url } = await orderFor(t, idempotency(STRICT), express.json(), routes);
+    const { url } = await orderFor(t, idempotency(ONE), express.json(), routes);
     for (const [path, state] of [["/unknown", "open"], ["/missing", "completed"], ["/mounted", "completed"]]) {
       const order = new Order(url + path);
       assert.deepEqual([(await order.post()).status, await order.state()], [404, state], path);
@@ -217,9 +217,9 @@ function tests(express) {
     }
   });
 
-  test("with strict, a success that earlier middleware turns into a redirect is in doubt", async (t) => {
+  test("a success that earlier middleware turns into a redirect is in doubt", async (t) => {
     for (const name of ["end", "json"]) {
-      const order = await orderFor(t, committingIn(name, (res) => res.status(303).end()), idempotency(STRICT), echo);
+      const order = await orderFor(t, committingIn(name, (res) => res.status(303).end()), idempotency(ONE), echo);
       const first = order.start();
       assert.deepEqual([(await once(first, "response"))[0].resume().statusCode, await order.state()], [303, "in_doubt"]);
     }
@@ -231,7 +231,7 @@ function tests(express) {
       [(res) => res.destroy(), "in_doubt"],
     ]) {
       const running = signal();
-      const order = await orderFor(t, committingIn("end", commit), idempotency(STRICT), (_, res) => {
+      const order = await orderFor(t, committingIn("end", commit), idempotency(ONE), (_, res) => {
         res.set(EVENTS).write("data: start\n\n");
         running.resolve(res);
       });
@@ -255,16 +255,15 @@ function tests(express) {
     }
   });
 
-  for (const [name, options, end, state] of [
-    ["ends", STRICT, ({ res }) => res.end(), "completed"],
-    ["fails", ONE, ({ next }) => next(new Error()), "in_doubt"],
-    ["is destroyed", ONE, ({ res }) => res.destroy(), "in_doubt"],
-    ["is cancelled, with strict,", STRICT, ({ first }) => first.destroy(), "in_doubt"],
-    ["is cancelled, without strict,", ONE, ({ first }) => first.destroy(), "completed"],
+  for (const [name, end, state] of [
+    ["ends", ({ res }) => res.end(), "completed"],
+    ["fails", ({ next }) => next(new Error()), "in_doubt"],
+    ["is destroyed", ({ res }) => res.destroy(), "in_doubt"],
+    ["is cancelled", ({ first }) => first.destroy(), "in_doubt"],
   ]) {
     test(`a stream that ${name} leaves the key ${state}`, async (t) => {
       const running = signal();
-      const order = await orderFor(t, idempotency(options), (_, res, next) => {
+      const order = await orderFor(t, idempotency(ONE), (_, res, next) => {
         res.on("close", () => res.end()).set(EVENTS).write("data: start\n\n");
         running.resolve({ res, next });
       });
@@ -277,10 +276,10 @@ function tests(express) {
     });
   }
 
-  test("work that follows a webhook's answer does not delay it, and follows on_failure", async (t) => {
+  test("work that follows a webhook's answer does not delay it, and its error leaves doubt", async (t) => {
     for (const [on_failure, finish, state] of [
       ["retry", () => undefined, "completed"],
-      ["retry", assert.fail, "open"],
+      ["retry", assert.fail, "in_doubt"],
       ["in_doubt", assert.fail, "in_doubt"],
     ]) {
       const work = signal();
@@ -294,7 +293,7 @@ function tests(express) {
       assert.equal(await order.event(), state);
     }
     const order = await orderFor(t, idempotency(HOOK), (_, res) => res.sendStatus(200) && assert.fail());
-    assert.deepEqual([(await order.post()).status, await order.event()], [200, "open"]);
+    assert.deepEqual([(await order.post()).status, await order.event()], [200, "in_doubt"]);
   });
 
   test("an error of work that a webhook did not await is reported", async (t) => {
@@ -305,14 +304,14 @@ function tests(express) {
     assert.equal(warnings.filter((text) => text.includes(order.key) && text.includes("failed after it was recorded")).length, 1);
   });
 
-  test("with strict, an event for a second endpoint is not acknowledged", async (t) => {
-    const order = await orderFor(t, express.Router().post(["/a", "/b"], idempotency({ ...HOOK, strict: true }), echo));
+  test("an event for a second endpoint is not acknowledged", async (t) => {
+    const order = await orderFor(t, express.Router().post(["/a", "/b"], idempotency(HOOK), echo));
     const post = async (path) => (await order.post({ url: order.url + path })).status;
     assert.deepEqual([await post("/a"), await post("/b"), await post("/a")], [200, 422, 200]);
   });
 
   test("an echoed refusal never releases the key", async (t) => {
-    const webhook = { webhook: "stripe", on_failure: "in_doubt", operation: "hooks", key_from: "header:idempotency-key" };
+    const webhook = { ...HOOK, on_failure: "in_doubt" };
     for (const options of [{ outcomes: { 400: "release" } }, webhook]) {
       const order = await orderFor(t, idempotency({ ...ONE, ...options }), () => assert.fail(foreignError(400)), respondWith());
       assert.deepEqual([(await order.post()).status, (await order.post()).status], [400, 409]);
@@ -323,14 +322,15 @@ function tests(express) {
     const [error, seen] = [new NothingHappened(), signal()];
     const log = (passed, _req, _res, next) => seen.resolve(passed) ?? next(passed);
     const order = await orderFor(t, idempotency(ONE), (_, res) => res.send("paid") && assert.fail(error), log);
-    assert.deepEqual([(await order.post()).text, await order.state(), await seen], ["paid", "completed", error]);
+    assert.deepEqual([(await order.post()).text, await order.state(), await seen], ["paid", "in_doubt", error]);
   });
 
   test("recover cannot take a body that is not parsed for an order that is not found", async (t) => {
     const byParsed = (req) => (req.body?.amount ? new Response() : assert.fail(new NothingHappened()));
     const byBytes = (req) => req.get("content-type") && new Response(rawBodyOf(req));
     for (const [recover, status] of [[byParsed, 409], [byBytes, 200]]) {
-      const order = await orderFor(t, idempotency({ ...ONE, recover, recover_after_ms: 0 }), express.json(), () => assert.fail());
+      const middleware = idempotency({ ...ONE, operation: "recovering", recover, recover_after_ms: 0 });
+      const order = await orderFor(t, express.Router().post("/", middleware, express.json(), () => assert.fail()));
       assert.deepEqual([(await order.post()).status, (await order.post()).status], [500, status]);
     }
   });

@@ -10,7 +10,7 @@ import Fastify from "fastify";
 import { NothingHappened } from "hapax";
 import { idempotency, rawBodyOf, runOf } from "hapax/fastify";
 import createError from "http-errors";
-import { HOOK, ONE, Order, STRICT, foreignError, signal } from "../test-support/http.js";
+import { ONE, Order, foreignError } from "../test-support/http.js";
 
 const echo = async (request) => ({ body: request.body, raw: String(rawBodyOf(request)), token: runOf(request)?.token });
 
@@ -71,7 +71,6 @@ test("@fastify/compress inflates the request, and does not compress what is stor
 for (const [name, handler] of Object.entries({
   "a reply that is sent but not returned": async (_, reply) => void reply.send("paid"),
   "a hijacked reply": (_, reply) => void reply.hijack().raw.end("paid"),
-  "a reply before an error": async (_, reply) => reply.send("paid") && assert.fail(new NothingHappened()),
   "a Response": async () => new Response("paid"),
 })) {
   test(`${name} is stored`, async (t) => {
@@ -91,9 +90,10 @@ for (const [name, route, status, state] of [
   ["a foreign 402 that the route echoes", { ...throwing(foreignError(402)), errorHandler: echoStatus }, 402, "completed"],
   ["an error that is answered with 200", { ...throwing(new Error()), errorHandler: echoStatus }, 200, "in_doubt"],
   ["a 503 of http-errors", throwing(createError(503)), 503, "in_doubt"],
+  ["a reply before an error", { handler: async (_, reply) => reply.send("paid") && assert.fail(new NothingHappened()) }, 200, "in_doubt"],
   ["NothingHappened in a body", { handler: broken }, 500, "in_doubt"],
   ["a wrong path:NAME", { handler: () => "", config: { idempotency: { key_from: "path:id", required: false } } }, 500, "absent"],
-  ["a 429 of http-errors", throwing(createError(429)), 429, "open"],
+  ["a 429 of http-errors", throwing(createError(429)), 429, "in_doubt"],
   ["NothingHappened", throwing(new NothingHappened()), 500, "open"],
   ["a mapped error", { ...throwing(new Error()), errorHandler: (_e, _r, reply) => reply.code(402).send() }, 402, "completed"],
   ["a mapped object", { ...throwing({ status: 402 }), errorHandler: echoStatus }, 402, "completed"],
@@ -106,38 +106,29 @@ for (const [name, route, status, state] of [
   });
 }
 
-for (const [name, options, hook, commit, status] of [
-  ["fails in onSend", ONE, "onSend", () => assert.fail(createError(401)), 401],
-  ["fails in preSerialization", ONE, "preSerialization", () => assert.fail(new NothingHappened()), 500],
-  ["makes onSend answer 409", ONE, "onSend", (reply) => reply.code(409), 409],
-  ["makes onSend answer 500", ONE, "onSend", (reply) => reply.code(500), 500],
-  ["makes onSend answer 400, with strict,", STRICT, "onSend", (reply) => reply.code(400), 400],
+for (const [name, hook, commit, status] of [
+  ["fails in onSend", "onSend", () => assert.fail(createError(401)), 401],
+  ["fails in preSerialization", "preSerialization", () => assert.fail(new NothingHappened()), 500],
+  ["makes onSend answer 409", "onSend", (reply) => reply.code(409), 409],
+  ["makes onSend answer 500", "onSend", (reply) => reply.code(500), 500],
+  ["makes onSend answer 400", "onSend", (reply) => reply.code(400), 400],
 ]) {
   test(`a commit that ${name} leaves the key in doubt`, async (t) => {
     const app = Fastify().addHook(hook, async (_, reply) => void (reply.statusCode === 200 && commit(reply)));
-    await app.register(idempotency, options);
+    await app.register(idempotency, ONE);
     const order = await orderFor(t, app.post("/", echo));
     assert.deepEqual([(await order.post()).status, await order.state()], [status, "in_doubt"]);
   });
 }
-
-test("a webhook that fails after its answer runs again", async (t) => {
-  const work = signal();
-  const order = await orderFor(t, (await protectedApp(HOOK)).post("/", async (_, reply) => reply.send("ok") && work));
-  assert.equal((await order.post()).text, "ok");
-  work.resolve(Promise.reject(new Error()));
-  assert.equal(await order.event(), "open");
-});
 
 test("a refusal that the application's error handler echoes is stored", async (t) => {
   const order = await orderFor(t, (await protectedApp()).setErrorHandler(echoStatus).post("/", throwing(foreignError(402))));
   assert.deepEqual([(await order.post()).status, await order.state()], [402, "completed"]);
 });
 
-test("a webhook inherits neither recover, outcomes nor key_from", async (t) => {
-  const recover = () => Promise.reject(new NothingHappened());
-  const app = await protectedApp({ ...ONE, recover, recover_after_ms: 0, outcomes: { 500: "release" }, key_from: "header:x-id" });
-  const config = { idempotency: { webhook: "stripe", on_failure: "in_doubt", operation: "hooks" } };
+test("a webhook inherits neither outcomes nor key_from", async (t) => {
+  const app = await protectedApp({ ...ONE, outcomes: { 500: "release" }, key_from: "header:x-id" });
+  const config = { idempotency: { webhook: "stripe", verified_by_proxy: true, operation: "hooks" } };
   const order = await orderFor(t, app.post("/", { config }, (_, reply) => reply.code(500).send()));
   const body = JSON.stringify({ id: order.key });
   assert.deepEqual([(await order.post({ body })).status, (await order.post({ body })).status], [500, 409]);
@@ -154,7 +145,7 @@ test("the 503 of handlerTimeout leaves the key of a running handler in doubt", a
   let ran = false;
   // On a loaded machine the time may be over before the handler begins.
   for (let handlerTimeout = 100; !ran; handlerTimeout *= 2) {
-    const app = await protectedApp({ ...ONE, shed_within_ms: 60_000, retryable: Error }, { handlerTimeout });
+    const app = await protectedApp({ ...ONE, retryable: Error }, { handlerTimeout });
     const order = await orderFor(t, app.post("/", () => void (ran = true)));
     delete order.headers["content-type"]; // Fastify 5.12 stops the timer once it has read a body.
     assert.equal((await order.post({ body: "" })).status, 503);
@@ -179,7 +170,7 @@ test("a route that the plugin has not seen does not run unprotected", async (t) 
 
 test("mistakes in the table of routes stop the start", async () => {
   const app = await protectedApp();
-  const config = { idempotency: { webhook: "stripe", on_failure: "retry", operation: "hooks" } };
+  const config = { idempotency: { webhook: "stripe", verified_by_proxy: true, operation: "hooks" } };
   assert.throws(() => app.post("/a", { config }, echo).post("/b", { config }, echo), /share the operation/);
   assert.throws(() => app.post("/c", { config: { idempotency: { requried: false } } }, echo), /requried is not an option/);
   await assert.rejects(app.register(idempotency, ONE).ready(), /already registered/);

@@ -9,7 +9,7 @@ import { compress } from "hono/compress";
 import { cors } from "hono/cors";
 import { HTTPException } from "hono/http-exception";
 import { stream, streamSSE } from "hono/streaming";
-import { ONE, Order, STRICT, foreignError, serve, signal } from "../test-support/http.js";
+import { ONE, Order, foreignError, serve, signal } from "../test-support/http.js";
 
 const echo = async (c) => c.json({ text: await c.req.text(), token: runOf(c).token });
 const onError = (error, c) =>
@@ -42,7 +42,7 @@ test("cors and compress serve each client", async () => {
 
 for (const [name, handler, status, state] of [
   ["a foreign 404", () => Promise.reject(foreignError(404)), 404, "in_doubt"],
-  ["an HTTPException", () => Promise.reject(new HTTPException(429)), 429, "open"],
+  ["an HTTPException", () => Promise.reject(new HTTPException(429)), 429, "in_doubt"],
   ["an HTTPException with 500", () => Promise.reject(new HTTPException(500)), 500, "in_doubt"],
   ["an HTTPException that redirects", (c) => Promise.reject(new HTTPException(303, { res: c.redirect("/") })), 303, "completed"],
   ["a foreign 302", () => Promise.reject(foreignError(302)), 302, "in_doubt"],
@@ -69,7 +69,7 @@ test("a timeout releases the key only if the handler has not begun", async () =>
       expired.resolve(Promise.reject(new HTTPException(408)));
       await answered;
     }
-    const middleware = idempotency({ ...ONE, shed_within_ms: 60_000, label: () => expireIn("claim") });
+    const middleware = idempotency({ ...ONE, label: () => expireIn("claim") });
     const app = appOf(timeout, middleware, async (c) => c.json(ran.push(await expireIn("handler"))));
     assert.equal((await app.fetch(order.request())).status, 408);
     answered.resolve();
@@ -102,19 +102,19 @@ test("showErrors keeps half a body from counting", async () => {
   }
 });
 
-test("a 404 releases the key only if no route has passed the request on", async () => {
+test("a 404 releases the key only if no route has had the request", async () => {
   const pass = (_c, next) => next();
   const notFound = (c) => c.notFound();
-  for (const [options, addRoutes, state] of [
-    [STRICT, (app) => app.post("/other", echo), "open"],
-    [STRICT, (app) => app.post("/", notFound), "completed"],
-    [STRICT, (app) => app.mount("/", () => new Response(null, { status: 404 })), "completed"],
-    [ONE, (app) => app.post("/", pass, notFound), "open"],
-    [ONE, (app) => app.post("/", pass), "in_doubt"],
-    [ONE, (app) => app.post("/", pass).all("*", notFound), "in_doubt"],
+  for (const [addRoutes, state] of [
+    [(app) => app.post("/other", echo), "open"],
+    [(app) => app.post("/", notFound), "completed"],
+    [(app) => app.mount("/", () => new Response(null, { status: 404 })), "completed"],
+    [(app) => app.post("/", pass, notFound), "completed"],
+    [(app) => app.post("/", pass), "in_doubt"],
+    [(app) => app.post("/", pass).all("*", notFound), "in_doubt"],
   ]) {
     const order = new Order();
-    const response = await addRoutes(new Hono().use(idempotency(options))).fetch(order.request());
+    const response = await addRoutes(new Hono().use(idempotency(ONE))).fetch(order.request());
     assert.deepEqual([response.status, await order.state()], [404, state], String(addRoutes));
   }
 });

@@ -7,11 +7,10 @@ import { ThrottlerException } from "@nestjs/throttler";
 import { NothingHappened } from "hapax";
 import { Idempotent, rawBodyOf, runOf, useIdempotency } from "hapax/nestjs";
 import { NEVER, map, mergeMap, retry, takeUntil, tap, throwError } from "rxjs";
-import { HOOK, ONE, Order, foreignError, signal } from "../test-support/http.js";
+import { ONE, Order, foreignError, signal } from "../test-support/http.js";
 import { createApp } from "../test-support/nestjs.js";
 
 const { Post, Put, UseGuards } = nest;
-const LAX = { ...ONE, strict: false, shed_within_ms: 60_000 };
 const echo = (request) => ({ body: request.body, raw: String(rawBodyOf(request)), token: runOf(request).token });
 const throwing = (error) => () => Promise.reject(error);
 const piping = (operator) => (_context, next) => next.handle().pipe(operator);
@@ -51,19 +50,19 @@ function tests(platform) {
     assert.equal(await order.state({ tenant: "default/m-1" }), "completed");
   });
 
-  for (const [name, error, options, status, state] of [
-    ["a crash", new Error(), LAX, 500, "in_doubt"],
-    ["ServiceUnavailableException", new nest.ServiceUnavailableException(), LAX, 503, "in_doubt"],
-    ["RequestTimeoutException", new nest.RequestTimeoutException(), LAX, 408, "in_doubt"],
-    ["NothingHappened", new NothingHappened(), ONE, 500, "open"],
-    ["ThrottlerException", new ThrottlerException(), ONE, 429, "open"],
-    ["another 429", new nest.HttpException("", 429), ONE, 429, "in_doubt"],
-    ["ConflictException", new nest.ConflictException(), ONE, 409, "completed"],
-    ["UnauthorizedException", new nest.UnauthorizedException(), ONE, 401, "open"],
-    ["the bank's 401", new nest.UnauthorizedException("", { cause: foreignError(401) }), ONE, 401, "in_doubt"],
+  for (const [name, error, status, state] of [
+    ["a crash", new Error(), 500, "in_doubt"],
+    ["ServiceUnavailableException", new nest.ServiceUnavailableException(), 503, "in_doubt"],
+    ["RequestTimeoutException", new nest.RequestTimeoutException(), 408, "in_doubt"],
+    ["NothingHappened", new NothingHappened(), 500, "open"],
+    ["ThrottlerException", new ThrottlerException(), 429, "open"],
+    ["another 429", new nest.HttpException("", 429), 429, "in_doubt"],
+    ["ConflictException", new nest.ConflictException(), 409, "completed"],
+    ["UnauthorizedException", new nest.UnauthorizedException(), 401, "completed"],
+    ["the bank's 401", new nest.UnauthorizedException("", { cause: foreignError(401) }), 401, "completed"],
   ]) {
     test(`after ${name} the key is ${state}`, async (t) => {
-      const order = await orderFor(t, throwing(error), { options });
+      const order = await orderFor(t, throwing(error));
       assert.deepEqual([(await order.post()).status, await order.state()], [status, state]);
     });
   }
@@ -72,9 +71,9 @@ function tests(platform) {
     for (const [moment, runs, state] of [["claim", 0, "open"], ["handler", 1, "in_doubt"]]) {
       const [expired, answered, ran] = [signal(), signal(), []];
       const expireIn = async (place) => void (place === moment && (await (expired.resolve() ?? answered)));
-      // As the operator `timeout`, at a moment that the test chooses, and with a status that would release.
+      // As the operator `timeout`, at a moment that the test chooses, and with a status that would be stored.
       const outer = [piping(takeUntil(expired.then(throwing(new nest.ForbiddenException()))))];
-      const options = { ...LAX, label: () => expireIn("claim") };
+      const options = { ...ONE, label: () => expireIn("claim") };
       const order = await orderFor(t, () => ran.push(1) && expireIn("handler"), { outer, options });
       assert.equal((await order.post()).status, 403);
       answered.resolve();
@@ -84,7 +83,7 @@ function tests(platform) {
 
   test("a commit that fails in an outer interceptor leaves the key in doubt", async (t) => {
     for (const error of [new Error(), new nest.UnauthorizedException()]) {
-      const order = await orderFor(t, echo, { outer: [piping(mergeMap(() => throwError(() => error)))], options: LAX });
+      const order = await orderFor(t, echo, { outer: [piping(mergeMap(() => throwError(() => error)))] });
       await order.post();
       assert.equal(await order.state(), "in_doubt");
     }
@@ -106,7 +105,7 @@ function tests(platform) {
   test("a response that NestJS drops after a hang-up leaves the key in doubt", async (t) => {
     for (const result of [NEVER, new ReadableStream()]) {
       const running = signal();
-      const order = await orderFor(t, () => running.resolve() ?? result, { options: LAX });
+      const order = await orderFor(t, () => running.resolve() ?? result);
       const first = order.start().on("error", () => undefined);
       await running;
       first.destroy();
@@ -127,14 +126,6 @@ function tests(platform) {
     await running;
     first.destroy();
     assert.equal((await order.post()).text, "paid");
-  });
-
-  test("a webhook that fails after its answer runs again", async (t) => {
-    const work = signal();
-    const order = await orderFor(t, (_request, response) => response.send("ok") && work, { decorators: [Idempotent(HOOK)] });
-    assert.equal((await order.post()).text, "ok");
-    work.resolve(Promise.reject(new Error()));
-    assert.equal(await order.event(), "open");
   });
 
   test("a PUT with a key is protected, and an exempt handler is not", async (t) => {

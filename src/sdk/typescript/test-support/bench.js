@@ -23,7 +23,7 @@ const [WARM_UP_MS, MEASURED_MS, HELD_REQUESTS, LARGE_KIB] = [1500, 3000, 16, 512
 const SMALL = Buffer.from(JSON.stringify({ order: "o-1", amount: 1234 }));
 const LARGE = Buffer.from(JSON.stringify({ waits: true, note: "x".repeat(LARGE_KIB << 10) }));
 const [client, gate] = [new Client(), new EventEmitter().setMaxListeners(0)];
-const options = { client, strict: true, caller: () => "m-1", operation: "bench" };
+const options = { client, caller: () => "m-1", operation: "bench" };
 
 async function charge(order) {
   if (order.waits) {

@@ -6,9 +6,15 @@ import { buffer } from "node:stream/consumers";
 import { client } from "./node.js";
 
 export const ONE = { caller: "one" };
-export const STRICT = { ...ONE, strict: true };
 /** A webhook whose events an Order can send. */
-export const HOOK = { ...ONE, webhook: "standard", key_from: "header:idempotency-key", operation: "hooks", on_failure: "retry" };
+export const HOOK = {
+  ...ONE,
+  webhook: "standard",
+  verified_by_proxy: true,
+  key_from: "header:idempotency-key",
+  operation: "hooks",
+  on_failure: "retry",
+};
 export const EVENTS = { "content-type": "text/event-stream" };
 
 /** What an HTTP client throws for a response of another service. */
@@ -62,8 +68,9 @@ export class Order {
   /** The record, once no handler runs. */
   record = (members) => client.call("get", "http", this.key, { wait_ms: 30_000, ...members });
   state = async (members) => (await this.record(members)).state;
-  /** The state of a delivery to `HOOK`. */
-  event = async () => (await client.call("get", HOOK.operation, this.key, { wait_ms: 30_000 })).state;
+  /** The same for a delivery to `HOOK`. */
+  delivery = (members) => client.call("get", HOOK.operation, this.key, { wait_ms: 30_000, ...members });
+  event = async () => (await this.delivery()).state;
 
   /** The state, once a claim has come and ended. */
   async firstState() {

@@ -112,7 +112,7 @@ async function serveNest(subject) {
   const rows = [...table((request, name) => request.headers[name])];
   const handlers = rows.map(([path, options]) => [[All(path), Idempotent(options)], respond]);
   const app = await createApp(platform, handlers, { bodyParser: false });
-  useIdempotency(app, { caller: "one", strict: false }); // The table's routes choose it themselves.
+  useIdempotency(app, { caller: "one" });
   if (platform === "fastify") {
     app.getHttpAdapter().getInstance().removeAllContentTypeParsers();
     app.getHttpAdapter().getInstance().addContentTypeParser("*", (_request, _body, done) => done(null));

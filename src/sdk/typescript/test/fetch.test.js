@@ -18,6 +18,8 @@ test("the refusals are those of the table", async (t) => {
   const causes = {
     no_key: [{}, new Request("http://127.0.0.1/", { method: "POST" })],
     no_caller: [{ caller: () => " " }],
+    unstable_caller: [{ caller: () => String({}) }],
+    unprotectable: [{}, new Order().request({ headers: { "content-type": "application/grpc", te: "trailers" } })],
     unverified: [{ verify: () => "yes" }],
     too_large: [{}, new Order().request({ body: Buffer.alloc(2 ** 20 + 1) })],
     unreadable: [{}, new Order().request({ body: broken(), duplex: "half" })],
@@ -30,14 +32,6 @@ test("the refusals are those of the table", async (t) => {
     const headers = Object.fromEntries(response.headers);
     assert.deepEqual({ status: response.status, headers, body: await response.json() }, expected);
   }
-});
-
-test("a node of version 0.1 is passed over, and is no outage", async (t) => {
-  const old = await nodeThatSays(t, 404, "not_found");
-  const post = (nodes) =>
-    withIdempotency({ ...ONE, client: new Client({ nodes }), unavailable: "pass" }, paid)(new Order().request());
-  assert.equal((await post([old, process.env.HAPAX_NODES])).status, 200);
-  assert.equal((await (await post([old])).json()).reply, "not_found");
 });
 
 test("the handler gets its request's class, properties and arguments, and its run", async () => {
@@ -78,22 +72,15 @@ test("an id without a faithful text is an error", async () => {
 test("an empty key and the text of a missing caller are refused", async () => {
   const post = (options) => withIdempotency({ ...ONE, ...options }, never)(new Order().request());
   assert.equal((await post({ key_from: () => "", required: false })).status, 400);
-  for (const id of [undefined, null, {}]) {
+  for (const id of [undefined, null]) {
     assert.deepEqual(await (await post({ caller: () => String(id) })).json(), refusals.no_caller.body);
   }
-});
-
-test("a key that passes because of its method is reported once", async (t) => {
-  const [route, { mock }] = [withIdempotency(ONE, paid), t.mock.method(process, "emitWarning", () => undefined)];
-  await route(new Request("http://127.0.0.1/", { method: "DELETE" }));
-  for (const method of ["GET", "PUT", "PUT", "DELETE"]) await route(new Order().request({ method, body: null }));
-  assert.deepEqual(mock.calls.flatMap((call) => call.arguments[0].match(/\w+(?= request with)/) ?? []), ["PUT", "DELETE"]);
 });
 
 test("recover may make a refusal, but not pass on that of a lookup", async (t) => {
   const bank = await nodeThatSays(t, 400, "bad lookup");
   for (const [recover, status] of [[() => fetch(bank), 409], [() => new Response("", { status: 400 }), 400]]) {
-    const [order, route] = [new Order(), withIdempotency({ ...ONE, recover, recover_after_ms: 0 }, never)];
+    const [order, route] = [new Order(), withIdempotency({ ...ONE, operation: "recovering", recover, recover_after_ms: 0 }, never)];
     await assert.rejects(route(order.request()));
     assert.equal((await route(order.request())).status, status);
   }
@@ -122,13 +109,13 @@ test("reconcile stores a Response for a key of a middleware", async () => {
   const options = { after_ms: 0, route: { keep_headers: ["X-Receipt"] } };
   const find = (status) =>
     client.reconcile(operation, () => new Response("found", { status, headers: { "x-receipt": "7" } }), options);
-  assert.deepEqual([(await find(404)).failed, (await find(201)).completed], [1, 1]);
+  assert.deepEqual([(await find(429)).failed, (await find(201)).completed], [1, 1]);
   const retry = await route(order.request());
   assert.deepEqual([retry.status, retry.headers.get("x-receipt"), await retry.text()], [201, "7", "found"]);
 });
 
 test("a wrong option is named when the middleware is made", () => {
-  const hook = { webhook: "stripe", on_failure: "retry", operation: "hooks" };
+  const hook = { webhook: "stripe", verified_by_proxy: true, operation: "hooks" };
   for (const [name, values, others] of [
     ["caller", [undefined, "m-1"]],
     ["client", [{}]],
@@ -143,7 +130,7 @@ test("a wrong option is named when the middleware is made", () => {
     ["first_sent_from", ["now", "header:", "header:Cookie", null]],
     ["first_sent_from", ["header"], { fingerprint_headers: ["Idempotency-First-Sent"] }],
     ["webhook", ["paypal", "toString"], hook],
-    ["on_failure", [undefined], hook],
+    ["on_failure", ["release"], hook],
     ["on_failure", ["retry"]],
     ["only", [["amount"], "/amount"]],
     ["only", [["/id"]], hook],
@@ -153,7 +140,6 @@ test("a wrong option is named when the middleware is made", () => {
     ["drop_headers", [["content-type"], ["X-A"]], { keep_headers: ["x-a"] }],
     ["outcomes", [{ 100: "success" }, { 404: "retry" }, new Map()]],
     ["outcomes", [{ 400: "rejected" }, { 302: "success" }], hook],
-    ["shed_within_ms", [-1, 0.5, 60_001]],
     ["recover", [never]],
     ["recover_after_ms", [0]],
     ["value", ["1EUR"]],

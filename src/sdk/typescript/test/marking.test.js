@@ -31,22 +31,14 @@ test("a lost grant is recovered, and runs once with two writes", async (context)
   assert.deepEqual([requests[0].body, requests[0].body.wait_ms], [requests[1].body, undefined]);
 });
 
-async function assertFallsBack({ requests, run, verbs }) {
-  assert.deepEqual([await run(new Key()), await run(new Key())], [true, true]);
-  assert.deepEqual(verbs(), ["marking", "claim", "renew", "complete", "claim", "renew", "complete"]);
-  assert.deepEqual([requests[1].body.nonce, requests[1].body.not_after_ms], [requests[0].body.nonce, undefined]);
-}
-
-test("a cluster that refuses the mark gets plain claims", async (context) => {
-  for (const refusal of [problem(503, "version"), problem(400, "invalid", { field: "mark" })]) {
-    await assertFallsBack(await connect(context, (request, number) => (number === 0 ? refusal : forward(request))));
-  }
-});
-
 test("a slow clock gets plain claims", async (context) => {
   const wallClock = Date.now;
   context.mock.method(Date, "now", () => wallClock() - 3_600_000);
-  await assertFallsBack(await connect(context));
+  const { requests, run, verbs } = await connect(context);
+  assert.deepEqual([await run(new Key()), await run(new Key())], [true, true]);
+  assert.deepEqual(verbs(), ["marking", "claim", "renew", "complete", "claim", "renew", "complete"]);
+  const { nonce, not_after_ms, mark } = requests[1].body;
+  assert.deepEqual([nonce, not_after_ms, mark], [requests[0].body.nonce, undefined, false]);
 });
 
 test("a waiter marks apart", async (context) => {
@@ -58,8 +50,8 @@ test("a waiter marks apart", async (context) => {
   });
   assert.equal(await run(key), true);
   assert.deepEqual(verbs(), ["marking", "claim", "renew", "complete"]);
-  const { nonce, wait_ms, not_after_ms } = requests[1].body;
-  assert.deepEqual([nonce, wait_ms > 0, not_after_ms], [requests[0].body.nonce, true, undefined]);
+  const { nonce, wait_ms, not_after_ms, mark } = requests[1].body;
+  assert.deepEqual([nonce, wait_ms > 0, not_after_ms, mark], [requests[0].body.nonce, true, undefined, false]);
 });
 
 test("the options of a call can rule the mark out", async (context) => {

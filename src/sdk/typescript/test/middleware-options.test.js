@@ -1,34 +1,15 @@
-/** The options that all middleware shares, its warnings, and nodes of 0.2.0. */
+/** The options that all middleware shares, and its warnings. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { Client } from "hapax";
-import { runOf, withIdempotency } from "hapax/fetch";
-import { HOOK, ONE, Order, STRICT, signal, warningsOf } from "../test-support/http.js";
+import { withIdempotency } from "hapax/fetch";
+import { HOOK, ONE, Order, signal, warningsOf } from "../test-support/http.js";
 import { never } from "../test-support/node.js";
-import { forward, problem, startProxy } from "../test-support/proxy.js";
+import { startProxy } from "../test-support/proxy.js";
 
 const paid = () => new Response("paid");
-const answering = (status) => () => new Response(null, { status });
 const matching = (texts, pattern) => texts.filter((text) => pattern.test(text));
-
-// The first test, since a process warns once.
-test("a program that has not chosen strict is warned once", (t) => {
-  const warnings = warningsOf(t);
-  for (const strict of [true, false]) withIdempotency({ ...ONE, strict }, paid);
-  assert.deepEqual(warnings, []);
-  for (const operation of ["a", "b"]) withIdempotency({ ...ONE, operation }, paid);
-  assert.equal(matching(warnings, /strict is not set.*runs again/).length, 1);
-});
-
-test("a webhook with recover and without verify is reported at the start", (t) => {
-  const warnings = warningsOf(t);
-  const recovering = { ...HOOK, recover: never, recover_after_ms: 0 };
-  withIdempotency(recovering, paid);
-  assert.equal(matching(warnings, /recover but no verify/).length, 1);
-  withIdempotency({ ...recovering, operation: "verified", verify: () => true }, paid);
-  assert.equal(matching(warnings, /recover but no verify/).length, 1);
-});
 
 test("verify also checks a request without a key, and may throw", async () => {
   const verify = (_request, body) => String(body) === "signed" || assert.fail("forged");
@@ -38,9 +19,8 @@ test("verify also checks a request without a key, and may throw", async () => {
 });
 
 test("a request that calls itself gRPC does not evade verify", async () => {
-  const post = (options) =>
-    withIdempotency(options, paid)(new Order().request({ headers: { "content-type": "application/grpc", te: "trailers" } }));
-  assert.deepEqual([(await post(HOOK)).status, (await post({ ...HOOK, verify: () => false })).status], [200, 400]);
+  const request = new Request("http://127.0.0.1/", { method: "POST", headers: { "content-type": "application/grpc", te: "trailers" } });
+  assert.equal((await withIdempotency({ ...HOOK, verify: () => false }, never)(request)).status, 400);
 });
 
 test("an optional key's header is reported if the first request lacks it", async (t) => {
@@ -103,54 +83,4 @@ test("a node gets no body of a delivery, and the digest of a large one", async (
 
   const refused = await withIdempotency({ ...ONE, request_bytes: 5 }, never)(new Order().request());
   assert.match((await refused.json()).title, /exceeds 5 bytes/);
-});
-
-/** A client whose node is of 0.2.0 for these verbs. */
-async function clientOfOlderNode(t, verbs) {
-  const { url } = await startProxy(t, (request) => {
-    const { route = {}, http = {} } = request.body;
-    const fields = [
-      ...["strict", "any_path", "keep_body"].filter((name) => name in route).map((name) => `route.${name}`),
-      ...["body_sha256", "parameters", "begun"].filter((name) => name in http).map((name) => `http.${name}`),
-      ...(Array.isArray(route.key_from) ? ["route.key_from"] : []),
-      ...(["adyen", "svix", "twilio"].includes(route.webhook) ? ["route.webhook"] : []),
-    ];
-    return verbs.includes(request.verb) && fields.length > 0 ? problem(400, "invalid", { field: fields[0] }) : forward(request);
-  });
-  return new Client({ nodes: url });
-}
-
-test("a node of 0.2.0 takes no claim with an option that it lacks", async (t) => {
-  const warnings = warningsOf(t);
-  const common = { client: await clientOfOlderNode(t, ["http/claim", "http/end"]), unavailable: "pass" };
-  for (const options of [STRICT, { ...ONE, key_from: ["json:/a", "json:/b"] }, { ...HOOK, webhook: "svix" }]) {
-    const response = await withIdempotency({ ...options, ...common }, never)(new Order().request());
-    assert.deepEqual([response.status, (await response.json()).reply], [503, "version"]);
-  }
-  assert.equal(matching(warnings, /too old: route.strict needs nodes of 0.3.0/).length, 1);
-
-  const order = new Order();
-  await withIdempotency({ ...ONE, ...common, strict: false, any_path: false, key_from: ["header:idempotency-key"] }, paid)(order.request());
-  assert.equal(await order.state(), "completed");
-});
-
-test("a node of 0.2.0 ends a claim, and releases nothing that a newer one would keep", async (t) => {
-  const client = await clientOfOlderNode(t, ["http/end", "http/resolve"]);
-  const marking = (status) => (request) => runOf(request).mark().then(answering(status));
-  for (const [options, handler, state] of [
-    [STRICT, paid, "completed"],
-    [STRICT, answering(404), "in_doubt"],
-    [{ ...STRICT, outcomes: { 429: "release" } }, answering(429), "open"],
-    [ONE, marking(409), "in_doubt"],
-    [ONE, marking(402), "completed"],
-    [{ ...HOOK, webhook: "twilio", any_path: true }, paid, "completed"],
-  ]) {
-    const order = new Order();
-    await withIdempotency({ ...options, client }, handler)(order.request());
-    assert.equal(await (options.webhook ? order.event() : order.state()), state);
-  }
-
-  const [order, route] = [new Order(), withIdempotency({ ...STRICT, client, recover: paid, recover_after_ms: 0 }, never)];
-  await assert.rejects(route(order.request()));
-  assert.equal(await (await route(order.request())).text(), "paid");
 });

@@ -1,9 +1,9 @@
-/** What an ordinary program can get wrong without an error: joined errors, options, classes, and its own end. */
+/** What an ordinary program can get wrong without an error: joined errors, options, and its own end. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client, NothingHappened } from "hapax";
 import { withIdempotency } from "hapax/fetch";
-import { ONE, Order, signal, warningsOf } from "../test-support/http.js";
+import { ONE, Order, signal } from "../test-support/http.js";
 import { Key, OPERATION } from "../test-support/node.js";
 
 const refused = () => Object.assign(new Error("refused"), { code: "ECONNREFUSED" });
@@ -31,32 +31,15 @@ for (const [name, error, state] of [
   });
 }
 
-test("a client reports what it ignores", (t) => {
-  const warnings = warningsOf(t);
+test("a client refuses options that would leave it with the default cluster or tenant", () => {
   void [new Client(), new Client({ tenant: "a", nodes: undefined })];
-  assert.deepEqual(warnings, []);
-  void [new Client(process.env.HAPAX_NODES), new Client({ tennant: "a" })];
-  assert.deepEqual(warnings.map((text) => /new Client\(\{ nodes \}\)|tennant/.exec(text)?.[0]), ["new Client({ nodes })", "tennant"]);
+  assert.throws(() => new Client(process.env.HAPAX_NODES), /new Client\(\{ nodes \}\)/);
+  assert.throws(() => new Client({ tennant: "a" }), /tennant is not an option/);
 });
 
 test("an address that is no URL is named, with the right form", () => {
   const message = /http:\/\/127\.0\.0\.1:7431, not "10\.0\.0\.1:7401"/;
   assert.throws(() => new Client({ nodes: "10.0.0.1:7401" }), { name: "TypeError", code: "ERR_INVALID_URL", message });
-});
-
-test("two classes that make the same request are reported once", async (t) => {
-  class Credit {
-    cents = 10;
-  }
-  class Debit {
-    cents = 10;
-  }
-  const warnings = warningsOf(t);
-  const send = (Kind) => new Key().execute({ entries: [new Kind()] }, () => 1);
-  for (const Kind of [Credit, Credit]) await send(Kind);
-  assert.deepEqual(warnings, []);
-  for (const Kind of [Debit, Debit]) await send(Kind);
-  assert.deepEqual(warnings.map((text) => /a Credit and a Debit in request.entries/.test(text)), [true]);
 });
 
 test("close waits for running work, but not for its own caller", async () => {

@@ -2,20 +2,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withIdempotency } from "hapax/fetch";
-import { EVENTS, ONE, Order, STRICT } from "../test-support/http.js";
+import { EVENTS, ONE, Order } from "../test-support/http.js";
 
-for (const [name, options, headers, end, state] of [
-  ["ends", STRICT, {}, (source, reader) => source.close() ?? reader.read(), "completed"],
-  ["fails", ONE, {}, (source, reader) => source.error(new Error()) ?? assert.rejects(reader.read()), "in_doubt"],
-  ["is short of its length", ONE, { "content-length": "99" }, (source, reader) => source.close() ?? reader.read(), "in_doubt"],
-  ["is cancelled, with strict,", STRICT, {}, (_, reader) => reader.cancel(), "in_doubt"],
-  ["is cancelled, without strict,", ONE, {}, (_, reader) => reader.cancel(), "completed"],
+for (const [name, headers, end, state] of [
+  ["ends", {}, (source, reader) => source.close() ?? reader.read(), "completed"],
+  ["fails", {}, (source, reader) => source.error(new Error()) ?? assert.rejects(reader.read()), "in_doubt"],
+  ["is short of its length", { "content-length": "99" }, (source, reader) => source.close() ?? reader.read(), "in_doubt"],
+  ["is cancelled", {}, (_, reader) => reader.cancel(), "in_doubt"],
 ]) {
   test(`a stream that ${name} leaves the key ${state}`, async () => {
     let source;
     const body = new ReadableStream({ start: (controller) => (source = controller).enqueue(Buffer.from("data: start\n\n")) });
     const order = new Order();
-    const response = await withIdempotency(options, () => new Response(body, { headers: { ...EVENTS, ...headers } }))(order.request());
+    const response = await withIdempotency(ONE, () => new Response(body, { headers: { ...EVENTS, ...headers } }))(order.request());
     const reader = response.body.getReader();
     await reader.read();
     assert.equal(await order.state({ wait_ms: 0 }), "claimed");
@@ -27,6 +26,6 @@ for (const [name, options, headers, end, state] of [
 
 test("a large body that is complete is recorded, whether or not it is read", async () => {
   const order = new Order();
-  const response = await withIdempotency(STRICT, () => new Response("x".repeat(300_000)))(order.request());
+  const response = await withIdempotency(ONE, () => new Response("x".repeat(300_000)))(order.request());
   assert.deepEqual([await order.state({ wait_ms: 0 }), (await response.text()).length], ["completed", 300_000]);
 });

@@ -1,11 +1,14 @@
 export const asyncHooks: typeof import("node:async_hooks");
 export const buffer: typeof import("node:buffer");
 export const crypto: typeof import("node:crypto");
+export const diagnostics: typeof import("node:diagnostics_channel");
 export const events: typeof import("events");
 export const fs: typeof import("node:fs");
 export const https: typeof import("node:https");
+export const modules: typeof import("module");
 export const path: import("path").PlatformPath;
 export const stream: typeof import("stream");
 export const timers: typeof import("node:timers/promises");
 export const tls: typeof import("node:tls");
+export const url: typeof import("node:url");
 export const util: typeof import("node:util");

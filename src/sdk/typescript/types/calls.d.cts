@@ -51,7 +51,7 @@ export class Calls {
      */
     records(query?: Record<string, string>): AsyncGenerator<Answer>;
     /**
-     * With `verb`, the first try may go in a batch. A call with `sends` is counted there, and is not repeated after `version`.
+     * With `verb`, the first try may go in a batch. A call with `sends` is counted there.
      * @internal @param {string} path @param {string | undefined | ((holdLeft: number) => string)} body
      * @param {number} timeout @param {number} [hold] @param {string | null} [traceparent]
      * @param {{ verb?: string, sends?: Sends }} [options]

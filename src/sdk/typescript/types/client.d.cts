@@ -11,6 +11,7 @@
  * - `revision`: makes the key name an entity that only moves forwards. A revision that it has passed throws `Superseded`.
  * - `expect`: the revision that the entity must be at, else `RevisionConflict`; null for any.
  * - `first_sent`: the time of the first attempt, the same for every retry. `first_sent_from: "key"` takes it from the key.
+ * - `queued_at`: a broker's timestamp of the message; null for none. One that is older than the memory of keys is in doubt.
  */
 export type Options<A extends any[] = any[]> = {
     recover?: (this: any, doubt: Doubt, ...args: A) => unknown;
@@ -19,6 +20,7 @@ export type Options<A extends any[] = any[]> = {
     expect?: Revision | null | ((this: any, ...args: A) => Revision | null);
     first_sent?: Time | ((this: any, ...args: A) => Time);
     first_sent_from?: "key";
+    queued_at?: Time | null | ((this: any, ...args: A) => Time | null);
     wait_ms?: number;
     mark?: boolean;
     rejected?: Function[];
@@ -65,21 +67,21 @@ export function defaultClient(): Client;
 /** @param {Client | undefined} client @returns {void} */
 export function setDefaultClient(client: Client | undefined): void;
 /**
- * A function whose calls run once per key. `key` and `request` are called with its arguments; `work` is given the run before
- * them. `revision`, `expect`, `tenant`, `value`, `trace`, `label`, `first_sent` and `first_sent_ms` may be functions of the
- * arguments, too. All of them get the caller's `this`, as does `recover`, which is given the doubt before the arguments. The other
- * options are those of `execute`.
+ * A function whose calls run once per key. `key` is called with its arguments; `work` is given the run before them. All arguments
+ * are compared, unless `request` chooses. `revision`, `expect`, `tenant`, `value`, `trace`, `label`, `queued_at`, `first_sent` and
+ * `first_sent_ms` may be functions of the arguments, too. All of them get the caller's `this`, as does `recover`, which is given
+ * the doubt before the arguments. The other options are those of `execute`.
  * @template {any[]} A @template T
  * @param {string} operation
  * @param {Options<A> & {
- *   key: (this: any, ...args: A) => Key, request: (this: any, ...args: A) => unknown, client?: Client,
+ *   key: (this: any, ...args: A) => Key, request?: (this: any, ...args: A) => unknown, client?: Client,
  *   tenant?: PerCall<A>, value?: PerCall<A>, trace?: PerCall<A>, label?: PerCall<A>, first_sent_ms?: PerCall<A>
  * }} options
  * @param {(this: any, run: Run, ...args: A) => T | Promise<T>} work @returns {(...args: A) => Promise<T>}
  */
 export function idempotent<A extends any[], T>(operation: string, { key, request, client, ...options }: Options<A> & {
     key: (this: any, ...args: A) => Key;
-    request: (this: any, ...args: A) => unknown;
+    request?: (this: any, ...args: A) => unknown;
     client?: Client;
     tenant?: PerCall<A>;
     value?: PerCall<A>;

@@ -15,8 +15,8 @@ export class Forms {
     constructor(purpose: "request" | "result");
     /** Whether any form so far has a tag. */
     hasTags: boolean;
-    /** Those in a request. @type {import("./lookalikes.cjs").Instance[]} */
-    instances: import("./lookalikes.cjs").Instance[];
+    /** The class and the place of each instance in a request. @type {string[][]} */
+    instances: string[][];
     /** Whether a form is incomplete until `read` has run. @returns {boolean} */
     get mustRead(): boolean;
     /** Adds the content of Blobs and Responses to their forms. @returns {Promise<void>} */

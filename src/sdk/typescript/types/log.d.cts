@@ -1,4 +1,4 @@
-/** A record, with what `hapax get` needs to find it. @param {import("./errors.cjs").Answer} address @returns {string} */
+/** A record, as a log may name it. @param {import("./errors.cjs").Answer} address @returns {string} */
 export function nameOf({ tenant, operation, key, key_encoding }: import("./errors.cjs").Answer): string;
 /** @param {string} what @param {unknown} cause @returns {void} */
 export function warn(what: string, cause: unknown): void;

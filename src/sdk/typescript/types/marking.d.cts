@@ -16,15 +16,11 @@ export class Claimant {
 /** Whether the claims of one client ask for the mark, and those that it has given up. */
 export class Marks {
     giveUps: GiveUps;
-    /** Whether the node of the last grant to a middleware takes the mark in such a claim. */
-    areTakenFromMiddleware: boolean;
     get areUsable(): boolean;
-    /** The cluster is too old for the mark, or this machine's clock is behind. */
+    /** This machine's clock is behind. */
     refused(): void;
     #private;
 }
-/** @param {any} error @returns {boolean} */
-export function refusesMark(error: any): boolean;
 import { Moment } from "./moment.cjs";
 import type { Answer } from "./calls.cjs";
 import type { Calls } from "./calls.cjs";

@@ -63,7 +63,7 @@ export function find(lookUp: (doubt: Doubt) => unknown, doubt: Doubt): Promise<F
  * @typedef {(members: Answer, finding: Finding) => Promise<unknown>} Store
  */
 /**
- * Judges in log time. Without that, as from a node of version 0.1, nothing is due.
+ * Judges in log time.
  * @param {Answer} record An answer `in_doubt`, or a row. @param {number} after_ms @returns {boolean}
  */
 export function isDue({ witness, time_ms, since_ms }: Answer, after_ms: number): boolean;

@@ -58,6 +58,8 @@ export class Run {
      * @internal @param {string} why @param {boolean} [nothingHappened]
      */
     _release(why: string, nothingHappened?: boolean): Promise<void>;
+    /** Ends the claim in doubt, with or without a mark. @internal @param {string} why */
+    _leaveInDoubt(why: string): Promise<void>;
     /**
      * @internal @param {string} outcome @param {any} value @param {unknown} retention_ms
      * @param {import("./options.cjs").Hooks} [hooks] @returns {Promise<Executed<any>>}

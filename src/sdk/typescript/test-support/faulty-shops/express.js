@@ -2,7 +2,7 @@
 import timeout from "connect-timeout";
 import express from "express";
 import { idempotency, runOf } from "hapax/express";
-import { EVENTS, HOST, LAX, Order, PLACES, PORT, STRICT, TIMEOUT_MS, rowsOf, statusOf, stopGracefully } from "./orders.js";
+import { EVENTS, HOST, ONE, Order, PLACES, PORT, TIMEOUT_MS, rowsOf, statusOf, stopGracefully } from "./orders.js";
 
 function transaction(req, res, next) {
   const order = (req.order = new Order(req.get("x-order"), req.path, ["commit", "hook"]));
@@ -27,10 +27,9 @@ const app = express();
 app.get("/places", (_req, res) => res.json(PLACES));
 app.get("/rows/:order", async (req, res) => res.json(await rowsOf(req.params.order)));
 app.use(transaction);
-app.post("/orders", idempotency(STRICT), place);
-app.post("/lax/orders", idempotency(LAX), place);
-app.post("/timed/orders", idempotency(STRICT), timeout(TIMEOUT_MS), place);
-app.post("/streamed/orders", idempotency(STRICT), async (req, res) => {
+app.post("/orders", idempotency(ONE), place);
+app.post("/timed/orders", idempotency(ONE), timeout(TIMEOUT_MS), place);
+app.post("/streamed/orders", idempotency(ONE), async (req, res) => {
   res.set(EVENTS);
   for await (const event of req.order.events(runOf(req))) res.write(event);
   res.end();

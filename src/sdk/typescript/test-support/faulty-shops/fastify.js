@@ -2,7 +2,7 @@
 import { Readable } from "node:stream";
 import Fastify from "fastify";
 import { idempotency, runOf } from "hapax/fastify";
-import { EVENTS, HOST, LAX, Order, PLACES, PORT, STRICT, rowsOf, statusOf, stopGracefully } from "./orders.js";
+import { EVENTS, HOST, ONE, Order, PLACES, PORT, rowsOf, statusOf, stopGracefully } from "./orders.js";
 
 const app = Fastify();
 app.decorateRequest("order");
@@ -15,13 +15,12 @@ app.addHook("onSend", async ({ order }, reply) => {
 });
 app.addHook("onResponse", async ({ order }) => order.answered());
 app.setErrorHandler((error, _request, reply) => reply.code(statusOf(error)).send({}));
-await app.register(idempotency, STRICT);
+await app.register(idempotency, ONE);
 
 const place = async (request, reply) => reply.code(await request.order.place(runOf(request))).send({});
 app.get("/places", async () => PLACES);
 app.get("/rows/:order", (request) => rowsOf(request.params.order));
 app.post("/orders", place);
-app.post("/lax/orders", { config: { idempotency: LAX } }, place);
 app.post("/timed/orders", place);
 app.post("/streamed/orders", (request, reply) => reply.headers(EVENTS).send(Readable.from(request.order.events(runOf(request)))));
 stopGracefully(app.server, () => app.close());

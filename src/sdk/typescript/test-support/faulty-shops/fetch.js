@@ -1,7 +1,7 @@
 /** Commits in the handler, since nothing outside the wrapper can be seen. */
 import { serve } from "@hono/node-server";
 import { runOf, withIdempotency } from "hapax/fetch";
-import { EVENTS, HOST, LAX, Order, PLACES, PORT, STRICT, rowsOf, statusOf, stopGracefully } from "./orders.js";
+import { EVENTS, HOST, ONE, Order, PLACES, PORT, rowsOf, statusOf, stopGracefully } from "./orders.js";
 
 const pathOf = (request) => new URL(request.url).pathname;
 const orderOf = (request) => new Order(request.headers.get("x-order"), pathOf(request), PLACES);
@@ -20,10 +20,9 @@ function stream(request) {
 
 const ROUTES = {
   "/places": () => Response.json(PLACES.filter((it) => it !== "hook" && it !== "answered")),
-  "/orders": withIdempotency(STRICT, place),
-  "/lax/orders": withIdempotency(LAX, place),
-  "/timed/orders": withIdempotency(STRICT, place),
-  "/streamed/orders": withIdempotency(STRICT, stream),
+  "/orders": withIdempotency(ONE, place),
+  "/timed/orders": withIdempotency(ONE, place),
+  "/streamed/orders": withIdempotency(ONE, stream),
 };
 
 async function route(request) {

@@ -4,7 +4,7 @@ import { idempotency, runOf, showErrors } from "hapax/hono";
 import { Hono } from "hono";
 import { streamSSE } from "hono/streaming";
 import { timeout } from "hono/timeout";
-import { HOST, LAX, Order, PLACES, PORT, STRICT, TIMEOUT_MS, rowsOf, statusOf, stopGracefully } from "./orders.js";
+import { HOST, ONE, Order, PLACES, PORT, TIMEOUT_MS, rowsOf, statusOf, stopGracefully } from "./orders.js";
 
 async function transaction(c, next) {
   const order = new Order(c.req.header("x-order"), c.req.path, ["commit", "hook"]);
@@ -29,9 +29,8 @@ const app = new Hono();
 app.get("/places", (c) => c.json(PLACES));
 app.get("/rows/:order", async (c) => c.json(await rowsOf(c.req.param("order"))));
 app.use(transaction);
-app.post("/orders", idempotency(STRICT), place);
-app.post("/lax/orders", idempotency(LAX), place);
-app.post("/timed/orders", idempotency(STRICT), timeout(TIMEOUT_MS), place);
-app.post("/streamed/orders", idempotency(STRICT), stream);
+app.post("/orders", idempotency(ONE), place);
+app.post("/timed/orders", idempotency(ONE), timeout(TIMEOUT_MS), place);
+app.post("/streamed/orders", idempotency(ONE), stream);
 app.onError((error, c) => c.json({}, statusOf(error)));
 stopGracefully(serve({ fetch: app.fetch, port: PORT, hostname: HOST }));

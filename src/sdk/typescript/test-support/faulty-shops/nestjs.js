@@ -1,9 +1,9 @@
 /** Commits in a global interceptor: `node nestjs.js PLATFORM`. */
 import { Get, Post, RequestTimeoutException, UseInterceptors } from "@nestjs/common";
-import { Idempotent, runOf, useIdempotency } from "hapax/nestjs";
+import { runOf, useIdempotency } from "hapax/nestjs";
 import { mergeMap, throwError, timeout } from "rxjs";
 import { createApp } from "../nestjs.js";
-import { EVENTS, HOST, LAX, Order, PLACES, PORT, TIMEOUT_MS, rowsOf, statusOf, stopGracefully } from "./orders.js";
+import { EVENTS, HOST, Order, PLACES, PORT, TIMEOUT_MS, rowsOf, statusOf, stopGracefully } from "./orders.js";
 
 function transaction(context, next) {
   const [request, response] = context.getArgs();
@@ -36,7 +36,6 @@ const routes = [
   [[Get("places")], () => PLACES],
   [[Get("rows/:order")], (request) => rowsOf(request.params.order)],
   [[Post("orders")], place],
-  [[Post("lax/orders"), Idempotent(LAX)], place],
   [[Post("timed/orders"), timed], place],
   [[Post("streamed/orders")], stream],
 ];

@@ -3,8 +3,7 @@ const { BANK, SCRIPT } = process.env;
 
 export const HOST = "127.0.0.1";
 export const PORT = Number(process.env.PORT);
-export const STRICT = { caller: "one", strict: true };
-export const LAX = { caller: "one", strict: false };
+export const ONE = { caller: "one" };
 export const TIMEOUT_MS = 1000;
 export const PLACES = ["before", "after", "commit", "hook", "stream-before", "stream-after", "answered"];
 export const EVENTS = { "content-type": "text/event-stream" };

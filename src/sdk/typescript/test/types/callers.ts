@@ -44,6 +44,9 @@ export const items: Promise<Executed<Generator<number>>> = client.execute("a", "
   yield 1;
 });
 
+// Without `request`, all arguments are compared.
+export const whole: Promise<number> = idempotent("a", { key: (o: Order) => o.id, queued_at: (o) => o.id }, (_run, o) => o.amount)(order);
+
 // Revisions.
 const ordered = { key: (o: Order) => o.id, request: (o: Order) => o };
 export const previous: Promise<bigint | undefined> = idempotent(

@@ -18,6 +18,7 @@ app.post("/:id", forExpress.idempotency({ caller: "one", key_from: "path:id" }),
 forExpress.idempotency({
   caller: async () => 7,
   strict: true,
+  operation: "payments.charge",
   key_from: ["path:id", "json:/kind"],
   verify: (req, body) => req.get("x-signature") === String(body.length),
   refusal: (problem) => Response.json({ code: problem.reply }),
@@ -27,6 +28,9 @@ forExpress.idempotency({
     if (req.body) return Response.json({});
   },
 });
+forExpress.idempotency({ caller: "one", webhook: "stripe", operation: "hooks", secret: process.env.SECRET });
+// @ts-expect-error There is no other mode.
+forExpress.idempotency({ caller: "one", strict: false });
 // @ts-expect-error The caller is required.
 forExpress.idempotency({});
 // @ts-expect-error It is an id.

@@ -31,19 +31,37 @@ export class Attempt {
     run: import("../run.cjs").Run;
     /** A shadow holds no claim: its handler runs as if unprotected, and nothing is ended. */
     isShadow: boolean;
-    isWebhook: boolean;
     /** The value of `Hapax-Would`. @type {string | undefined} */
     would: string | undefined;
     /** Notes that the status is known. Returns for how many more milliseconds the body may be buffered. @returns {number} */
     gotStatus(): number;
+    /** Calls a handler, and notes the claims that it makes. @template T @param {() => T} handle @returns {T} */
+    call<T>(handle: () => T): T;
+    /** As `call`, for a handler that returns its response. @template T @param {() => Promise<T>} handle @returns {Promise<T>} */
+    callAndWait<T>(handle: () => Promise<T>): Promise<T>;
+    /**
+     * As `call`, for a handler that may work on after its response. The claim ends only after its promise.
+     * @param {() => unknown} handle @param {() => void} onError @returns {unknown}
+     */
+    follow(handle: () => unknown, onError: () => void): unknown;
+    /** Whether the end of the claim waits for a handler. @param {number} status @returns {boolean} */
+    waitsAfter(status: number): boolean;
+    /**
+     * Prepares for a response that is sent before the work is over. If the process then dies, a webhook's sender does not know.
+     * So even with `retry` the key gets the mark, and lapses into doubt.
+     * @param {number} status @returns {Promise<void>}
+     */
+    answersEarly(status: number): Promise<void>;
+    /** Notes an error that follows the response. @returns {void} */
+    failedLate(): void;
     /** Makes this attempt a crash, whatever the handler responds or throws. @param {string} reason @returns {void} */
     spoil(reason: string): void;
     /** Notes that the response is on its way, which may take any time. @returns {void} */
     streams(): void;
     /** Whether code outside the handler reports a failure by this status. @param {number} own @param {number} sent @returns {boolean} */
     isFailure(own: number, sent: number): boolean;
-    /** Notes that code outside the handler has changed its status to an error. @param {number} own @param {number} sent @returns {void} */
-    replaced(own: number, sent: number): void;
+    /** Notes that code outside the handler has changed its status to an error. @param {number} own @returns {void} */
+    replaced(own: number): void;
     /** Notes how the response has ended, before `respond`. @param {Ending} ending @returns {void} */
     ended(ending: Ending): void;
     /**
@@ -52,8 +70,6 @@ export class Attempt {
      * @returns {Promise<Message | undefined>}
      */
     respond(message: Message, failure?: Failure, routing?: import("./routing.cjs").Routing): Promise<Message | undefined>;
-    /** Reports an error that came too late to count. @returns {void} */
-    failedAfterEnd(): void;
     /** Ends the claim of a handler that threw. @param {any} error @returns {Promise<undefined>} */
     fail(error: any): Promise<undefined>;
     /** The effect may have happened. @param {string} reason @returns {Promise<undefined>} */

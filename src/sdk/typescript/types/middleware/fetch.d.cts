@@ -1,6 +1,5 @@
 export type Options<R extends Request = Request> = import("./options.cjs").Options<R>;
 import { runOf } from "./guard.cjs";
-/** @template {Request} [R=Request] @typedef {import("./options.cjs").Options<R>} Options */
 /**
  * Runs `handler` once per key, and gives every retry the first response. `path:NAME` looks in `params` of the second argument.
  * The handler must let its exceptions through, which a whole Hono application does not: use `hapax/hono` there.

@@ -38,10 +38,14 @@ export type View = {
 export class Guard {
     /** @param {import("./options.cjs").Options<any>} options */
     constructor(options: import("./options.cjs").Options<any>);
+    /** @type {import("./operations.cjs").Use} */
+    use: import("./operations.cjs").Use;
     /** The largest body. @returns {number} */
     get requestBytes(): number;
     /** @param {View} view @returns {boolean} */
     covers(view: View): boolean;
+    /** Whether it covers a request that may have a key. @param {View} view @returns {boolean} */
+    wouldClaim(view: View): boolean;
     /** Whether `admit` may read the body. @param {View} view @returns {boolean} */
     needsBody(view: View): boolean;
     /** Notes that a handler gets this request. @param {object} request @param {Attempt} attempt @returns {void} */

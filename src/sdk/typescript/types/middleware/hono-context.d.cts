@@ -3,7 +3,6 @@
  * @param {Context} c @param {import("./attempt.cjs").Attempt} attempt @returns {import("./web-exchange.cjs").Defer}
  */
 export function afterOuterMiddleware(c: Context, attempt: import("./attempt.cjs").Attempt): import("./web-exchange.cjs").Defer;
-/** @import { Context } from "hono" */
 /**
  * @param {Context} c After the handlers. @param {number} ownIndex The middleware's among the matched routes.
  * @param {Function} middleware @returns {import("./routing.cjs").Routing}

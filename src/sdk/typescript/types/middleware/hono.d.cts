@@ -1,6 +1,4 @@
 export type Options<E extends Env = any> = import("./options.cjs").Options<Context<E>>;
-/** @import { Context, Env, MiddlewareHandler } from "hono" */
-/** @template {Env} [E=any] @typedef {import("./options.cjs").Options<Context<E>>} Options */
 /**
  * Runs the handlers after it once per key, and gives every retry the first response. Its functions are given the context.
  * @template {Env} [E=any] @param {Options<E>} options @returns {MiddlewareHandler<E>}
@@ -9,7 +7,7 @@ export function idempotency<E extends Env = any>(options: Options<E>): Middlewar
 import { runOf } from "./guard.cjs";
 /**
  * For the callback of `stream`, `streamText` or `streamSSE`, which catch its error and end the body as if it were whole:
- * `streamSSE(c, showErrors(c, async (stream) => …))`. An error then leaves the key in doubt.
+ * `streamSSE(c, showErrors(c, async (stream) => …))`. Without it, such a response leaves the key in doubt.
  * @template {unknown[]} A @param {Context} c @param {(...args: A) => unknown} callback @returns {(...args: A) => Promise<void>}
  */
 export function showErrors<A extends unknown[]>(c: Context, callback: (...args: A) => unknown): (...args: A) => Promise<void>;

@@ -12,7 +12,7 @@ export function rawBodyOf(request: object): Buffer;
 import { runOf } from "./guard.cjs";
 /**
  * Runs the application's handlers once per key, and gives every retry the first response. Call it before `listen` or `init`, and
- * before you add a body parser. `strict` is true unless you set it.
+ * before you add a body parser.
  * @template [R=any] The platform's request. @param {INestApplication} app @param {Options<R>} options @returns {void}
  */
 export function useIdempotency<R = any>(app: INestApplication, options: Options<R>): void;

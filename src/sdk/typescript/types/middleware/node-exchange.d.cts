@@ -28,8 +28,10 @@ export class NodeExchange {
     cancelOnHangUp(): void;
     /** Whether `follow` does more than call. @returns {boolean} */
     get followsHandlers(): boolean;
-    /** Calls a handler. A webhook's may work on after its answer, so its claim waits. @param {() => unknown} handle @returns {unknown} */
+    /** Calls a handler. It may work on after its response, so the claim waits. @param {() => unknown} handle @returns {unknown} */
     follow(handle: () => unknown): unknown;
+    /** Acts once the handler has given a whole response that is still held. @param {() => void} act @returns {void} */
+    whenHeld(act: () => void): void;
     /** Acts at once, unless a complete response is still held. @param {() => void} act @returns {void} */
     afterSending(act: () => void): void;
     #private;

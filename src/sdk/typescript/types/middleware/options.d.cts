@@ -26,7 +26,7 @@ export type OwnOptions<R> = {
      */
     operation?: string | undefined;
     /**
-     * The methods to protect; POST and PATCH, and with `strict` other unsafe ones with a key.
+     * Those that need a key; POST and PATCH. Other unsafe ones are protected if they bring one.
      */
     methods?: readonly string[] | undefined;
     /**
@@ -45,6 +45,10 @@ export type OwnOptions<R> = {
      * Checks the signature before the claim. Only true passes.
      */
     verify?: ((request: R, body: Buffer) => Maybe<boolean>) | undefined;
+    /**
+     * Says that a proxy has checked the signature of a webhook's sender.
+     */
+    verified_by_proxy?: boolean | undefined;
     /**
      * The largest body; 1 MiB.
      */
@@ -67,6 +71,7 @@ export type OwnOptions<R> = {
     retryable?: Retryable | readonly Retryable[] | undefined;
     /**
      * May also throw `NothingHappened`.
+     * Needs one route with an operation of its own.
      */
     recover?: ((request: R, doubt: Doubt, body: Buffer) => Maybe<Response | void>) | undefined;
     /**
@@ -97,26 +102,29 @@ export function settingsOf(options: Options<any>): {
     tenant: string | undefined;
     operation: string;
     methods: string[];
-    coversAllUnsafeMethods: boolean;
     exempt: ((request: any) => boolean) | undefined;
     unavailable: "refuse" | "pass";
     key: import("./key-source.cjs").KeySource;
     route: {
         key_from: string | string[] | undefined;
         /**
-         * Whether a key is released only on proof that nothing happened. Left out, it warns and is false.
+         * Does nothing: a key is always released only on proof that nothing happened.
          */
-        strict?: boolean | undefined;
+        strict?: true | undefined;
         /**
          * Whether a request without a key is refused; true. Otherwise it runs unprotected.
          */
         required?: boolean | undefined;
         /**
-         * The sender. Needs `on_failure` and its own `operation`.
+         * The sender. Needs its own `operation`, and one of `secret`, `verify` and `verified_by_proxy`.
          */
-        webhook?: "adyen" | "svix" | "twilio" | "standard" | "stripe" | "github" | "shopify" | undefined;
+        webhook?: "stripe" | "github" | "shopify" | "standard" | "svix" | "twilio" | "adyen" | undefined;
         /**
-         * Whether a webhook runs again after a failure.
+         * The secret with which a node checks the signature of a webhook's sender.
+         */
+        secret?: string | undefined;
+        /**
+         * Whether a webhook runs again after a failure; "in_doubt".
          */
         on_failure?: "in_doubt" | "retry" | undefined;
         /**
@@ -124,7 +132,7 @@ export function settingsOf(options: Options<any>): {
          */
         any_path?: boolean | undefined;
         /**
-         * Whether a webhook's replay has the body of the first response. Needs `verify`.
+         * Whether a webhook's replay has the body of the first response. Needs `secret` or `verify`.
          */
         keep_body?: boolean | undefined;
         /**
@@ -155,10 +163,6 @@ export function settingsOf(options: Options<any>): {
          * What a status means.
          */
         outcomes?: Record<number, "rejected" | "release" | "success" | "error" | "in_doubt"> | undefined;
-        /**
-         * Without `strict`, a 408 or 503 within this time releases the key; 500.
-         */
-        shed_within_ms?: number | undefined;
     };
     verify: ((request: any, body: Buffer) => Maybe<boolean>) | undefined;
     refusal: ((problem: Problem, request: any) => Maybe<Response>) | undefined;
@@ -171,6 +175,8 @@ export function settingsOf(options: Options<any>): {
     label: ((request: any, body: Buffer) => Maybe<string>) | undefined;
     first_sent: ((request: any, body: Buffer) => Maybe<import("../first-sent.cjs").Time>) | undefined;
 };
+/** The settings for an unsafe method that `methods` does not name. @param {Options<any>} options @returns {Settings} */
+export function settingsOfOtherMethods(options: Options<any>): Settings;
 import { Client } from "../client.cjs";
 import type { Retryable } from "../client.cjs";
 import type { Doubt } from "../recover.cjs";

@@ -11,6 +11,8 @@ export function reformat(message: Message, format: (document: any) => unknown): 
 /** @param {number} limit */
 export function tooLarge(limit: number): Message;
 export function unavailable(): Message;
+export function unprotectable(): Message;
 export function unreadable(): Message;
+export function unstableCaller(): Message;
 export function unverified(): Message;
 import type { Message } from "./responses.cjs";

@@ -1,18 +1,22 @@
 export type Route = {
     /**
-     * Whether a key is released only on proof that nothing happened. Left out, it warns and is false.
+     * Does nothing: a key is always released only on proof that nothing happened.
      */
-    strict?: boolean | undefined;
+    strict?: true | undefined;
     /**
      * Whether a request without a key is refused; true. Otherwise it runs unprotected.
      */
     required?: boolean | undefined;
     /**
-     * The sender. Needs `on_failure` and its own `operation`.
+     * The sender. Needs its own `operation`, and one of `secret`, `verify` and `verified_by_proxy`.
      */
-    webhook?: "adyen" | "svix" | "twilio" | "standard" | "stripe" | "github" | "shopify" | undefined;
+    webhook?: "stripe" | "github" | "shopify" | "standard" | "svix" | "twilio" | "adyen" | undefined;
     /**
-     * Whether a webhook runs again after a failure.
+     * The secret with which a node checks the signature of a webhook's sender.
+     */
+    secret?: string | undefined;
+    /**
+     * Whether a webhook runs again after a failure; "in_doubt".
      */
     on_failure?: "in_doubt" | "retry" | undefined;
     /**
@@ -20,7 +24,7 @@ export type Route = {
      */
     any_path?: boolean | undefined;
     /**
-     * Whether a webhook's replay has the body of the first response. Needs `verify`.
+     * Whether a webhook's replay has the body of the first response. Needs `secret` or `verify`.
      */
     keep_body?: boolean | undefined;
     /**
@@ -51,13 +55,11 @@ export type Route = {
      * What a status means.
      */
     outcomes?: Record<number, "rejected" | "release" | "success" | "error" | "in_doubt"> | undefined;
-    /**
-     * Without `strict`, a 408 or 503 within this time releases the key; 500.
-     */
-    shed_within_ms?: number | undefined;
 };
 /** Response headers that never leave the application. */
 export const SECRET_HEADERS: string[];
+/** What a node reads to check a signature. */
+export const SIGNATURE_HEADERS: string[];
 export namespace WEBHOOK_KEYS {
     let stripe: string;
     let github: string;

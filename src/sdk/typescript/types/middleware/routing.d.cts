@@ -1,10 +1,12 @@
 /**
- * `unmatched`: no route has had the request. `passed_on`: one has had it, and did not answer.
+ * `unmatched`: no route has had the request. `passed_on`: one has had it, and did not answer. `refused`: a check of the framework
+ * has answered, and no code of the application has run since the claim.
  */
-export type Routing = "unmatched" | "passed_on" | undefined;
+export type Routing = "unmatched" | "refused" | "passed_on" | undefined;
 /**
- * `unmatched`: no route has had the request. `passed_on`: one has had it, and did not answer.
- * @typedef {"unmatched" | "passed_on" | undefined} Routing
+ * `unmatched`: no route has had the request. `passed_on`: one has had it, and did not answer. `refused`: a check of the framework
+ * has answered, and no code of the application has run since the claim.
+ * @typedef {"unmatched" | "refused" | "passed_on" | undefined} Routing
  */
 /** @param {string} path @returns {boolean} */
 export function isCatchAll(path: string): boolean;

@@ -1,0 +1,28 @@
+/**
+ * Which routes use which operation.
+ *
+ * Contract: `recover` judges every doubt of its operation, so a lookup of charges would answer a refund with the charge. It needs
+ * one route with an operation of its own.
+ */
+"use strict";
+const { demand } = require("../options.cjs");
+
+/** @typedef {{ operation?: string, recover?: unknown }} Use */
+
+/** @param {boolean} isOnOneRoute @returns {void} */
+const demandOneRoute = (isOnOneRoute) => demand(isOnOneRoute, "recover", "set on one route, with an operation of its own");
+
+class Operations {
+  /** The first route of each. @type {Map<string, { route: unknown, name: string, recovers: boolean }>} */
+  #firstUses = new Map();
+
+  /** Throws if a route with `recover` shares its operation. @param {unknown} route @param {string} name @param {Use} use @returns {void} */
+  add(route, name, { operation = "http", recover }) {
+    const first = this.#firstUses.get(operation) ?? { route, name, recovers: Boolean(recover) };
+    this.#firstUses.set(operation, first);
+    if (first.route === route || !(recover || first.recovers)) return;
+    throw new TypeError(`${name} and ${first.name} share the operation ${operation}: recover needs one route with an operation of its own`);
+  }
+}
+
+module.exports = { Operations, demandOneRoute };
