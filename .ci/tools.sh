@@ -98,7 +98,7 @@ need_release() {
 
     mkdir -p "$sources"
     git archive "$1" | tar -x --touch -C "$sources"
-    # The releases share a build of their dependencies. The program appears last, and whole.
+    # The program appears last, and whole.
     (cd "$sources" && flock ../lock sh -c 'cargo build -q --locked --profile quick --target-dir ../build &&
         cp ../build/quick/hapax hapax.part && mv hapax.part hapax')
 }

@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2154
 # Faults: simulated ones, those of real nodes, bad bytes and deliberate bugs.
 
 # The simulator is a workspace of its own, whose features must not reach the product's build.
@@ -104,10 +104,10 @@ phase_growth() {
 
 # Shards split and nodes come, with kills; then without kills, and all nodes are replaced. The last release's programs stay connected.
 phase_fleet() {
-    need_release c6e97919
+    need_release "$last_release"
     build_checks
-    target/checks/fleet --released "$CI_DIR/releases/c6e97919/hapax" --seed "$SEED"
-    target/checks/fleet --released "$CI_DIR/releases/c6e97919/hapax" --seed "$SEED" --replace
+    target/checks/fleet --released "$CI_DIR/releases/$last_release/hapax" --seed "$SEED"
+    target/checks/fleet --released "$CI_DIR/releases/$last_release/hapax" --seed "$SEED" --replace
 }
 
 # Two regions and a witness cluster under a shop: handovers, kills and cut links. Pauses are only printed.
@@ -118,9 +118,9 @@ phase_region_drills() {
 
 # The same with the standby on the last release.
 phase_mixed_regions() {
-    need_release c6e97919
+    need_release "$last_release"
     build_checks
-    target/checks/regions --window-bytes 16384 --us-program "$CI_DIR/releases/c6e97919/hapax"
+    target/checks/regions --window-bytes 16384 --us-program "$CI_DIR/releases/$last_release/hapax"
 }
 
 # Every fuzz target, two at a time; the command that replays a finding is printed.

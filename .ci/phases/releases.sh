@@ -1,7 +1,9 @@
 # shellcheck shell=bash disable=SC2154
 # What earlier releases left behind, and the packages of the next one.
 
-# Programs, configuration files and stored data of the releases, against today's program and SDKs.
+last_release=c6e97919
+
+# The programs and names of the last release, and the data of all releases, against today's program and SDKs.
 phase_compat() {
     need_languages
     build_debug
@@ -15,21 +17,15 @@ phase_released_tests() {
     tests/compat/released-tests "$program"
 }
 
-# upgrade_from COMMIT PROTOCOL: a rolling upgrade under load with the rollback, and results that pass between the gateways and
-# SDKs of both versions.
-upgrade_from() {
-    local release=$CI_DIR/releases/$1 status=0
-    need_languages
-    need_release "$1"
-    build_checks
-    target/checks/rolling-upgrade --from "$release/hapax" --protocol "$2" --kills "$(length UPGRADE_KILLS)" --seed "$SEED" ||
-        status=1
-    tests/compat/exchange "$release/hapax" "$release/src/sdk" "$2" target/checks/hapax-under-test || status=1
-    return "$status"
-}
-
+# Rolling upgrades from the last release, with the rollback: under native callers with kills, and under services in every language.
 phase_last_release() {
-    upgrade_from c6e97919 5
+    local release=$CI_DIR/releases/$last_release status=0
+    need_languages
+    need_release "$last_release"
+    build_checks
+    target/checks/rolling-upgrade --from "$release/hapax" --kills "$(length UPGRADE_KILLS)" --seed "$SEED" || status=1
+    tests/compat/upgrade "$release/hapax" "$release/src/sdk" target/checks/hapax-under-test || status=1
+    return "$status"
 }
 
 phase_chart() {

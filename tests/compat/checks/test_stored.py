@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from harness import COMPAT, Json, regions, stored
+from harness import COMPAT, Json, regions, shapes, stored
 from harness.callers import send_awkward_requests
 from harness.cluster import Cluster, serving, write_configs
 from harness.processes import run
@@ -17,8 +17,12 @@ from harness.stored import FINGERPRINT, OPERATION, TENANT, fixed_date
 
 from . import TODAY
 
-#: The fixtures were made at the end of 2026, and last ten years.
-VALID_FROM = {"946a75a": datetime(2026, 12, 27, tzinfo=UTC), "7543b62c": datetime(2026, 12, 29, 23, tzinfo=UTC)}
+#: The fixtures last ten years.
+VALID_FROM = {
+    "946a75a": datetime(2026, 12, 27, tzinfo=UTC),
+    "7543b62c": datetime(2026, 12, 29, 23, tzinfo=UTC),
+    "c6e97919": datetime(2027, 1, 5, 9, tzinfo=UTC),
+}
 VALID_UNTIL = datetime(2036, 12, 1, tzinfo=UTC)
 
 
@@ -46,7 +50,7 @@ class Stored(unittest.TestCase):
                     answer.update(result=json.loads(answer["result"]), result_encoding="json")
         self.assertEqual(list(stored.differences(then, now)), [])
         self.assertEqual(now.keys(), then.keys())
-        if expected.parents[1].name == "7543b62c":
+        if expected.parents[1].name not in ("88fed89", "946a75a"):
             entities = dated(json.loads(expected.with_suffix(".revisions.json").read_text()))
             self.assertGreater(len(entities), 10)
             self.assertEqual(list(stored.differences(entities, stored.observe_revisions(cluster))), [])
@@ -120,8 +124,26 @@ class Stored(unittest.TestCase):
     def test_a_backup_of_7543b62c_with_sled(self) -> None:
         self.assert_restores("7543b62c", "sled")
 
+    def test_three_nodes_of_c6e97919_with_fjall(self) -> None:
+        self.assert_opens("c6e97919", "fjall")
+
+    def test_a_node_of_c6e97919_with_sled(self) -> None:
+        self.assert_opens("c6e97919", "sled")
+
+    def test_a_backup_of_c6e97919_with_fjall(self) -> None:
+        self.assert_restores("c6e97919", "fjall")
+
+    def test_a_backup_of_c6e97919_with_sled(self) -> None:
+        self.assert_restores("c6e97919", "sled")
+
     def test_an_export_of_7543b62c(self) -> None:
-        file = COMPAT / "7543b62c/data/export.jsonl"
+        self.assert_imports("7543b62c")
+
+    def test_an_export_of_c6e97919(self) -> None:
+        self.assert_imports("c6e97919")
+
+    def assert_imports(self, release: str) -> None:
+        file = COMPAT / release / "data/export.jsonl"
         then = stored.exported(file.read_text())
         self.assertGreater(len(then), 20)
         with TemporaryDirectory() as directory, fixed_date() as env:
@@ -131,10 +153,17 @@ class Stored(unittest.TestCase):
                 self.assertEqual(list(stored.differences(then, stored.exported(stored.export(cluster)))), [])
 
     def test_a_region_route_of_7543b62c_with_a_gap_and_a_conflict(self) -> None:
-        release = COMPAT / "7543b62c"
-        answers, _ = regions.observe(TODAY.program, release / "data/regions.tar.xz")
+        self.assert_fails_over(COMPAT / "7543b62c")
+
+    def test_a_region_route_of_c6e97919_with_a_gap_and_a_conflict(self) -> None:
+        lines = self.assert_fails_over(COMPAT / "c6e97919")
+        self.assertEqual(sorted(shapes.promised("regions") - lines), [])
+
+    def assert_fails_over(self, release: Path) -> set[str]:
+        """Returns the members of the answers."""
+        answers, lines = regions.observe(TODAY.program, release / "data/regions.tar.xz")
         expected = json.loads((release / "data/regions.json").read_text())
-        stored_end_ms = expected["open: route"]["gap_end_ms"]
+        stored_end_ms = expected.get("alone: end of the gap", expected["open: route"]["gap_end_ms"])
         self.assertEqual(answers["alone: end of the gap"], stored_end_ms)
 
         # The home then serves beside a silent standby, so the gap and its doubt reach to its start, a minute later.
@@ -142,12 +171,16 @@ class Stored(unittest.TestCase):
         self.assertGreater(end_ms, stored_end_ms + 60_000)
         expected["open: route"]["gap_end_ms"] = expected["open: claim doubted"]["since_ms"] = end_ms
         self.assertEqual(list(stored.differences(expected, answers)), [])
+        return lines
 
     def test_certificates_grants_and_audit_log_of_946a75a(self) -> None:
         self.assert_is_secure("946a75a")
 
     def test_certificates_grants_and_audit_log_of_7543b62c(self) -> None:
         self.assert_is_secure("7543b62c")
+
+    def test_certificates_grants_and_audit_log_of_c6e97919(self) -> None:
+        self.assert_is_secure("c6e97919")
 
     def assert_is_secure(self, release: str) -> None:
         if not VALID_FROM[release].timestamp() < time.time() < VALID_UNTIL.timestamp():

@@ -8,5 +8,8 @@ Json = Any
 COMPAT = Path(__file__).resolve().parents[1]
 REPOSITORY = COMPAT.parents[1]
 #: The releases, oldest first. Each has a directory of fixtures.
-RELEASES = ("88fed89", "946a75a", "7543b62c")
-PROGRAMS = COMPAT / "946a75a/programs"
+RELEASES = ("88fed89", "946a75a", "7543b62c", "c6e97919")
+#: The release whose programs must keep working, and its protocol version.
+LAST_RELEASE, LAST_PROTOCOL = RELEASES[-1], 5
+LAST = COMPAT / LAST_RELEASE
+PROGRAMS = LAST / "programs"

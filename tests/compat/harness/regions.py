@@ -20,7 +20,7 @@ from pathlib import Path
 from . import Json
 from .cluster import Cluster, serving
 from .processes import TIMEOUT_S, ports, run, until
-from .shapes import metric_lines, shape
+from .shapes import shape
 from .stored import FINGERPRINT, OPERATION, TENANT, fixed_date, lasting, restored_from, unpacked
 
 CHANGE_BACKOFF_S = 0.3
@@ -77,7 +77,7 @@ class Observer:
 
     def ask(self, cluster: Cluster, name: str, *command: str) -> Json:
         answer = cluster.ask("region", *command)
-        self.lines.update(shape(name, answer))
+        self.lines.update(shape(f"region {name}\t", answer))
         return answer
 
     def note(self, cluster: Cluster, stage: str, conflicts: int) -> None:
@@ -101,12 +101,11 @@ class Observer:
         until("the gap to close", lambda: route(home)["gap_end_ms"] is None)
         self.note(home, "closed", conflicts=2)
         until("both votes", lambda: all(it["clock_skew_ms"] is not None for it in route(home)["voters"]))
-        self.lines.update(line for line in metric_lines(home.metrics()) if line.startswith("hapax_region"))
 
     def hand_back(self, eu: Cluster, us: Cluster) -> None:
         token = self.answers["open: conflict twice"][0]["others"][0]["token"]
         self.ask(eu, "ack", "ack", TENANT, OPERATION, "twice", "--token", token, "--reason", "refunded")
-        self.lines.update(shape("handover", change(eu, "handover", TENANT, "--to", "us")))
+        self.lines.update(shape("region handover\t", change(eu, "handover", TENANT, "--to", "us")))
         self.note(us, "handed-over", conflicts=1)
 
 
@@ -131,7 +130,7 @@ def observe(program: Path, archive: Path) -> tuple[dict[str, Json], set[str]]:
         with restored_from(program, directory / "backup", "fjall", env) as copy, serving(program, copy, env) as cluster:
             get = ("get", OPERATION, "copied", "--tenant", TENANT, "--timeout=1s")
             observer.answers["restored: status of a get"] = run(program, *get, env=cluster.env, check=False).returncode
-            observer.lines.update(shape("remove", change(cluster, "route", "remove", TENANT, "--force")))
+            observer.lines.update(shape("region remove\t", change(cluster, "route", "remove", TENANT, "--force")))
             for key in KEYS:
                 observer.answers[f"restored: claim {key}"] = claim(cluster, key, "--first-sent", observer.first_sent)["reply"]
     return observer.answers, observer.lines

@@ -1,23 +1,31 @@
-"""The services of 7543b62c in four languages, built with the SDKs of any release. `service.py` says what each does."""
+"""The last release's services, built with its SDKs or with today's. `service.py` says what each does."""
 
 import http.client
 import json
+import os
 import select
 import shutil
 import subprocess
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from . import COMPAT, Json, tools
-from .callers import Release
-from .cluster import Cluster
+from . import PROGRAMS, Json, tools
+from .callers import Release, gateway
+from .cluster import API, Cluster
 from .processes import POLL_INTERVAL_S, TIMEOUT_S, environment
 
-SOURCES = COMPAT / "7543b62c/programs"
-LANGUAGES = ("python", "typescript", "go", "java")
+SOURCES = {
+    "python": "service.py",
+    "typescript": "service.mts",
+    "go": "service.go",
+    "java": "Service.java",
+    "spring": "Starter.java",
+}
+LANGUAGES = (*SOURCES, "gateway")
+REQUESTS = json.loads((PROGRAMS / "requests.json").read_text())
 
 Command = tuple[str | Path, ...]
 
@@ -35,34 +43,51 @@ def compile_typescript(release: Release, source: Path, directory: Path) -> Path:
 
 def built(release: Release, language: str) -> Command:
     """Builds a service, once in this process. Returns its command."""
-    sdk = release.sdks / language
+    sdk = release.sdks / ("java" if language == "spring" else language)
 
     def make(directory: Path) -> None:
+        source = directory / SOURCES[language]
+        source.write_text(release.source(source.name))
         if language == "typescript":
-            compile_typescript(release, SOURCES / "service.mts", directory)
+            compile_typescript(release, source, directory)
         elif language == "go":
-            shutil.copy(SOURCES / "service.go", directory)
             (directory / "go.mod").write_text(f'module service\ngo 1.22\nrequire hapax v0.0.0\nreplace hapax => "{sdk}"\n')
             tools.build("go", "build", cwd=directory)
             tools.build("go", "vet", cwd=directory)
-        else:
+        elif language == "spring":
+            # Spring finds the starter's configuration by its name, so all of it is compiled.
+            paths = ("-cp", tools.jars(sdk / "starter/pom.xml"), "-sourcepath", sdk / "src/main/java", "-d", directory)
+            tools.build(*tools.JAVAC, "-parameters", *paths, *sdk.glob("starter/src/main/java/**/*.java"), source)
+        elif language == "java":
             paths = ("-cp", tools.jars(), "-sourcepath", sdk / "src/main/java", "-d", directory)
-            tools.build(*tools.JAVAC, *tools.JAVA_LINTS, *paths, SOURCES / "Service.java")
+            tools.build(*tools.JAVAC, *tools.JAVA_LINTS, *paths, source)
 
-    if language == "python":
-        return "env", f"PYTHONPATH={sdk}", tools.python_with_frameworks(), SOURCES / "service.py"
     directory = tools.made_once(tools.SCRATCH, f"service-{language}", str(sdk), make)
+    if language == "python":
+        return "env", f"PYTHONPATH={sdk}", tools.python_with_frameworks(), directory / "service.py"
     if language == "typescript":
         return "node", directory / "package/main.mjs"
     if language == "go":
         return (directory / "service",)
-    return *tools.JAVA, "-cp", f"{directory}:{sdk}/src/main/resources:{tools.jars()}", "Service"
+    classes = f"{directory}:{sdk}/src/main/resources"
+    if language == "spring":
+        # The starter is also compiled against a part of Spring Boot 4, which Boot 3 cannot load.
+        jars = (str(it) for it in Path(tools.jars(sdk / "starter/pom.xml")).parent.glob("*.jar") if "boot-health" not in it.name)
+        return *tools.JAVA, "-cp", ":".join((classes, f"{sdk}/starter/src/main/resources", *jars)), "shop.Starter"
+    return *tools.JAVA, "-cp", f"{classes}:{tools.jars()}", "Service"
 
 
 @contextmanager
-def started(command: Command, cluster: Cluster) -> Iterator[Json]:
+def started(release: Release, language: str, cluster: Cluster, prefixes: Sequence[str], ledger: Path) -> Iterator[Json]:
     """Runs a service, and yields the line that it prints."""
-    env = environment(cluster.env | {"HAPAX_TENANT": "services"})
+    if language == "gateway":
+        with gateway(release.program, cluster, release.source("gateway.toml"), ledger) as port:
+            yield {"answers": {prefix: {} for prefix in prefixes}, "ports": {"http": port, "hook": port}}
+        return
+
+    nodes = ",".join(f"http://127.0.0.1:{cluster.base + API + i}" for i in range(len(cluster.nodes)))
+    env = environment({"HAPAX_NODES": nodes, "HAPAX_TENANT": "services", "LEDGER": str(ledger)})
+    command = (*built(release, language), *prefixes)
     with (
         TemporaryDirectory() as directory,
         Path(directory, "log").open("wb") as log,
@@ -80,32 +105,48 @@ def started(command: Command, cluster: Cluster) -> Iterator[Json]:
             process.kill()
 
 
+def post_once(port: int, key: str, request: Json, headers: Mapping[str, str] | None = None) -> tuple[int, bool, Json]:
+    """Sends one of `requests.json`. Returns the status, whether it is a replay, and the rest of the response."""
+    sent = {"Host": request.get("host", "shop.example"), "Idempotency-Key": key, "Content-Type": request["type"], **(headers or {})}
+    sent |= {"X-Merchant": request["merchant"], "Authorization": f"Bearer {request['merchant']}"}
+    with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT_S)) as connection:
+        connection.request(request.get("method", "POST"), request["target"], request["body"].encode(), sent)
+        answer = connection.getresponse()
+        value = [answer.getheader("Content-Type"), answer.getheader("Location"), answer.read().decode()]
+    return answer.status, answer.getheader("Idempotent-Replayed") is not None, value
+
+
 def post(port: int, key: str, request: Json) -> Json:
-    """Sends one of `requests.json`. A middleware gives the nodes only 2 s, so this retries a 503, as a client would."""
-    headers = {"Host": "shop.example", "Idempotency-Key": key, "X-Merchant": request["merchant"], "Content-Type": request["type"]}
+    """A middleware gives the nodes only 2 s, so this retries a 503, as a client would."""
     deadline = time.monotonic() + TIMEOUT_S
     while True:
-        with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT_S)) as connection:
-            connection.request("POST", request["target"], request["body"].encode(), headers)
-            answer = connection.getresponse()
-            value = [answer.getheader("Content-Type"), answer.getheader("Location"), answer.read().decode()]
-        if answer.status == 201:
-            return {"reply": "replayed" if answer.getheader("Idempotent-Replayed") else "fresh", "value": value}
-        if answer.status != 503 or time.monotonic() > deadline:
-            return {"reply": answer.status, "value": value}
+        status, is_replay, value = post_once(port, key, request)
+        if status == 201:
+            return {"reply": "replayed" if is_replay else "fresh", "value": value}
+        if status != 503 or time.monotonic() > deadline:
+            return {"reply": status, "value": value}
         time.sleep(POLL_INTERVAL_S)
+
+
+def deliver(port: int, event_id: str) -> Json:
+    """Sends an event of Stripe. Its replay has no body."""
+    event = {"target": "/hooks/stripe", "merchant": "none", "type": "application/json", "body": json.dumps({"id": event_id})}
+    answer = post(port, event_id, event)
+    return answer | {"value": "handled"} if answer["reply"] in ("fresh", "replayed") else answer
 
 
 def send(release: Release, cluster: Cluster, prefixes: Sequence[str], languages: Sequence[str] = LANGUAGES) -> dict[str, Json]:
     """Like `send_awkward_requests`, through each service and each of its middleware. A case begins with its language."""
-    requests = json.loads((SOURCES / "requests.json").read_text())
     found: dict[str, Json] = {prefix: {} for prefix in prefixes}
     for language in languages:
-        with started((*built(release, language), *prefixes), cluster) as service:
+        with started(release, language, cluster, prefixes, Path(os.devnull)) as service:
             for prefix in prefixes:
                 found[prefix] |= {f"{language}-{case}": answer for case, answer in service["answers"][prefix].items()}
                 for middleware, port in service["ports"].items():
-                    for name, request in requests.items():
+                    if middleware == "hook":
+                        found[prefix][f"{language}-hook"] = deliver(port, f"{prefix}-{language}-hook")
+                        continue
+                    for name, request in REQUESTS.items():
                         case = f"{language}-{middleware}-{name}"
                         found[prefix][case] = post(port, f"{prefix}-{case}", request)
     return found

@@ -12,7 +12,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from . import Json
-from .cluster import Cluster, write_configs
+from .cluster import OPEN, Cluster, write_configs
 from .processes import run
 
 TENANT, OPERATION = "acme", "payments.charge"
@@ -30,11 +30,11 @@ NODES_CLOCK = datetime(2031, 1, 1, tzinfo=UTC).timestamp()
 
 
 @contextmanager
-def fixed_date(now_s: float = NODES_CLOCK) -> Iterator[dict[str, str]]:
-    """An environment in which `hapax-under-test` has the same date in every run. Other programs ignore it."""
+def fixed_date(now_s: float = NODES_CLOCK, slow_ms: int = 0) -> Iterator[dict[str, str]]:
+    """An environment in which `hapax-under-test` has a fixed date, and perhaps a slow disk. Other programs ignore it."""
     with TemporaryDirectory() as desk:
         clock = {"offset_ms": int((now_s - time.time()) * 1000), "drift": 0, "frozen": False}
-        disk = {"sync_error": 0, "write_error": 0, "full": False, "slow_ms": 0, "stalled": False}
+        disk = {"sync_error": 0, "write_error": 0, "full": False, "slow_ms": slow_ms, "stalled": False}
         Path(desk, "orders").write_text(json.dumps({"number": 1, "clock": clock, "disk": disk}))
         yield {"UNDER_TEST_FAULTS": desk}
 
@@ -61,7 +61,7 @@ def restored_from(program: Path, backup: Path, engine: str, env: Mapping[str, st
         config = directory / "node-1.toml"
         config.write_text(config.read_text().replace('id = "6f', 'id = "7f'))
         run(program, "verify-data", backup)
-        run(program, "restore", backup, "--config", config.name, "--trust-clock", cwd=directory, env=env)
+        run(program, "restore", backup, "--config", config.name, "--trust-clock", cwd=directory, env={**OPEN, **(env or {})})
         yield directory
 
 

@@ -4,6 +4,7 @@ import atexit
 import fcntl
 import hashlib
 import os
+import re
 import shutil
 import sys
 import tempfile
@@ -45,9 +46,9 @@ def made_once(parent: Path, name: str, inputs: str, make: Callable[[Path], None]
 
 
 def python_with_frameworks() -> Path:
-    """Returns an interpreter that has the frameworks of `service.py`, in the versions that the SDK's tests pin."""
+    """Returns an interpreter that has the frameworks of `service.py` and of the shops, in the versions that the SDK's tests pin."""
     pins = REPOSITORY / "src/sdk/python/tests/requirements.txt"
-    names = ("Django", "Flask", "starlette", "uvicorn")
+    names = ("Django", "fastapi", "Flask", "pydantic", "starlette", "uvicorn")
 
     def install(directory: Path) -> None:
         build(sys.executable, "-m", "venv", directory)
@@ -63,13 +64,13 @@ def node_modules() -> Path:
     return WORK / "typescript/npm/node_modules"
 
 
-def jars() -> str:
-    """Returns the class path of the libraries in `pom.xml`."""
-    pom = COMPAT / "harness/pom.xml"
+def jars(pom: Path = COMPAT / "harness/pom.xml") -> str:
+    """Returns the class path of the libraries that a project depends on, without Hapax's own."""
+    text = re.sub(r"(?s)<dependency>\s*<groupId>hapax</groupId>.*?</dependency>", "", pom.read_text())
 
     def install(directory: Path) -> None:
-        shutil.copy(pom, directory)
+        (directory / "pom.xml").write_text(text)
         goal = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies"
         build("mvn", "--batch-mode", "--quiet", goal, "-DoutputDirectory=.", cwd=directory)
 
-    return f"{made_once(WORK / 'compat', 'jars', pom.read_text(), install)}/*"
+    return f"{made_once(WORK / 'compat', 'jars', text, install)}/*"

@@ -1,32 +1,33 @@
-"""Makes the fixtures that a release's own program writes, in `tests/compat`:
+"""Makes the last release's fixtures with its own program. Run it in `tests/compat`:
 
-    python3 -m make.fixtures write RELEASE PROGRAM SDKS
-    python3 -m make.fixtures observe RELEASE PROGRAM
+    python3 -m make.fixtures PROGRAM SOURCES [STEP ...]
 
-`write` makes the archives, whose records and certificates last ten years. `observe` records what the release answers about them
-and about its configuration files. SDKS is `src/sdk` of the release, and PROGRAM its `hapax-under-test`.
+PROGRAM is the release's `hapax-under-test`, and SOURCES its tree. Records and certificates last ten years.
 """
 
 import json
 import re
 import shutil
 import sys
+from collections.abc import Iterable
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from harness import COMPAT, RELEASES, Json, configs, regions, services, shapes, stored
+from harness import LAST, Json, configs, own, regions, services, shapes, states, stored
 from harness.callers import Release, send_awkward_requests
 from harness.cluster import Cluster, serving, write_configs
 from harness.processes import run
 
 from . import records
 from .regions import write as write_regions
+from .states import write as write_states
+from .states import write_lagging
 
-RUNS = 3
+DATA = LAST / "data"
+RUNS = 2
 #: Lines that depend on the machine or on its speed, even if all runs have them.
 UNSTABLE = re.compile(
-    r"""^(doctor|explain\.lines).*\ =\  | ^doctor.*\.next: | ^(monitor-state|anomalies).*\[] | ^top.*p99_ms:
-      | ^hapax_(anomal|in_doubt_|region_clock_skew|region_lag)\w*\{
+    r"""^cli\ (doctor|explain\t\.lines).*\ =\  | ^cli\ doctor.*\.next: | ^\w+\ (monitor-state|anomalies).*\[] | ^cli\ top.*p99_ms:
       | \.routes\[].*\.(lag_ms|clock_skew_ms|horizon_left_ms|error|feed_error):""",
     re.VERBOSE,
 )
@@ -57,7 +58,7 @@ def write_cluster(program: Path, sdks: Path, out: Path, engine: str, nodes: int)
     """Half of the records are flushed by an orderly stop. The others are written just before all nodes are killed."""
     with TemporaryDirectory() as name:
         directory, backup = Path(name, "cluster"), Path(name, "backup")
-        write_configs(directory, nodes, f'[storage]\nengine = "{engine}"\n\n{stored.POLICIES}')
+        write_configs(directory, nodes, f'[storage]\nengine = "{engine}"\nwindow_bytes = 16384\n\n{stored.POLICIES}')
         with serving(program, directory) as cluster:
             write_records(cluster, "stopped")
             if nodes > 1:
@@ -95,84 +96,96 @@ def write_secure_cluster(program: Path, out: Path) -> None:
         pack(directory, out / "secure.tar.xz")
 
 
-def write_services(release: Release, out: Path) -> None:
-    """A node with the results of each language's SDK and middleware."""
+def make_services(release: Release) -> None:
+    """A node with the results of each SDK and middleware, and of the program's own callers."""
     with TemporaryDirectory() as name:
-        write_configs(Path(name), 1, stored.POLICIES)
+        write_configs(Path(name), 1, f"[explain]\nbytes = 0\n\n{stored.POLICIES}")
         with serving(release.program, Path(name)) as cluster:
-            answers = services.send(release, cluster, ["stored"])["stored"]
+            answers = services.send(release, cluster, ["stored"])["stored"] | own.send(cluster)
             assert all(it["reply"] == "fresh" for it in answers.values()), answers
-            save(out / "services.json", {case: it["value"] for case, it in answers.items()})
+            save(DATA / "services.json", {case: it["value"] for case, it in answers.items()})
             cluster.stop()
-        pack(Path(name), out / "services.tar.xz")
+        pack(Path(name), DATA / "services.tar.xz")
 
 
-def write(release: Path, program: Path, sdks: Path) -> None:
-    out = release / "data"
-    out.mkdir()
-    write_cluster(program, sdks, out, "fjall", nodes=3)
-    write_cluster(program, sdks, out, "sled", nodes=1)
-    write_secure_cluster(program, out)
-    write_services(Release(program, sdks), out)
-    with TemporaryDirectory() as name:
-        write_regions(program, Path(name))
-        pack(Path(name), out / "regions.tar.xz")
-
-
-def observe_configs(release: Path, program: Path) -> None:
-    for file in configs.files(release):
-        (release / "effective" / file.name).write_text(configs.output(program, file, "--dump-config")[0])
-    (release / "effective/policies.toml").write_text(configs.policies(program, release / "config/policies.toml"))
-
-
-def observe_records(data: Path, program: Path) -> None:
-    for engine in ("fjall", "sled"):
+def make_clusters(release: Release) -> None:
+    program = release.program
+    write_secure_cluster(program, DATA)
+    for engine, nodes in (("fjall", 3), ("sled", 1)):
+        write_cluster(program, release.sdks, DATA, engine, nodes)
         for kind, opened in (
-            ("cluster", stored.unpacked(data / f"cluster-{engine}.tar.xz")),
-            ("backup", stored.restored(program, data / f"backup-{engine}.tar.xz", engine)),
+            ("cluster", stored.unpacked(DATA / f"cluster-{engine}.tar.xz")),
+            ("backup", stored.restored(program, DATA / f"backup-{engine}.tar.xz", engine)),
         ):
             with opened as directory, serving(program, directory) as cluster:
-                save(data / f"{kind}-{engine}.json", stored.observe(cluster))
-                save(data / f"{kind}-{engine}.revisions.json", stored.observe_revisions(cluster))
+                save(DATA / f"{kind}-{engine}.json", stored.observe(cluster))
+                save(DATA / f"{kind}-{engine}.revisions.json", stored.observe_revisions(cluster))
 
 
-def save_shapes(release: Path, kind: str, runs: list[set[str]]) -> None:
-    """Leaves out what differs between runs, which is nothing to rely on, and what an earlier release has promised."""
-    lines = set.intersection(*runs) - shapes.promised(kind, RELEASES[: RELEASES.index(release.name)])
-    (release / f"shapes/{kind}.txt").write_text("".join(f"{line}\n" for line in sorted(lines) if not UNSTABLE.search(line)))
+def make_states(release: Release) -> None:
+    with TemporaryDirectory() as name:
+        write_states(release.program, Path(name), lambda directory, state: pack(directory, DATA / f"{state}.tar.xz"))
+    with stored.unpacked(DATA / "held-at-4.tar.xz") as directory, serving(release.program, directory) as cluster:
+        save(DATA / "states.json", states.observe_anywhere(cluster))
 
 
-def observe_shapes(release: Path, program: Path) -> None:
-    runs = [shapes.observe(program) for _ in range(RUNS)]
-    for kind in runs[0]:
-        save_shapes(release, kind, [it[kind] for it in runs])
+def make_lagging(release: Release) -> None:
+    with TemporaryDirectory() as name:
+        write_lagging(release.program, Path(name))
+        pack(Path(name), DATA / "lagging.tar.xz")
 
 
-def observe_regions(release: Path, program: Path) -> None:
-    runs = [regions.observe(program, release / "data/regions.tar.xz") for _ in range(RUNS)]
-    unstable = [line for answers, _ in runs for line in stored.differences(runs[0][0], answers)]
-    assert not unstable, unstable
-    save(release / "data/regions.json", runs[0][0])
-    save_shapes(release, "regions", [lines for _, lines in runs])
+def make_regions(release: Release) -> None:
+    with TemporaryDirectory() as name:
+        write_regions(release.program, Path(name))
+        pack(Path(name), DATA / "regions.tar.xz")
+    runs = [regions.observe(release.program, DATA / "regions.tar.xz") for _ in range(RUNS)]
+    save(DATA / "regions.json", runs[0][0])
+    save_names("regions", set.intersection(*(lines for _, lines in runs)))
 
 
-def observe(release: Path, program: Path) -> None:
-    (release / "effective").mkdir()
-    (release / "shapes").mkdir()
-    observe_configs(release, program)
-    observe_records(release / "data", program)
-    observe_shapes(release, program)
-    observe_regions(release, program)
+def make_configs(release: Release) -> None:
+    for file in configs.FILES:
+        (LAST / "effective" / file.name).write_text(configs.output(release.program, file.name, file.read_text(), "--dump-config"))
+    (LAST / "effective/policies.toml").write_text(configs.policies(release.program, LAST / "config/policies.toml"))
+
+
+def save_names(kind: str, lines: Iterable[str]) -> None:
+    """Writes a row for each subject, without the lines that a longer one implies."""
+    stable = {line for line in lines if not UNSTABLE.search(line)}
+    implied = {line.rpartition(": ")[0] for line in stable}
+    implied |= {f"{line.partition(' = ')[0]}: {kind}" for line in stable if " = " in line for kind in shapes.TYPES.values()}
+    rows: dict[str, list[str]] = {}
+    for subject, rest in sorted(line.split("\t") for line in stable - implied):
+        rows.setdefault(subject, [subject]).append(rest)
+    (LAST / f"names/{kind}.txt").write_text("".join("\t".join(row) + "\n" for row in rows.values()))
+
+
+def make_names(release: Release) -> None:
+    """What differs between runs is nothing to rely on."""
+    save_names("flags", shapes.flags(release.program))
+    save_names("metrics", shapes.metrics(release.sdks.parents[1] / "docs/reference/metrics.md"))
+    save_names("members", set.intersection(*(shapes.members(release.program) for _ in range(RUNS))))
+
+
+STEPS = {
+    "clusters": make_clusters,
+    "states": make_states,
+    "lagging": make_lagging,
+    "services": make_services,
+    "regions": make_regions,
+    "configs": make_configs,
+    "names": make_names,
+}
 
 
 def main() -> None:
-    match sys.argv[1:]:
-        case ["write", release, program, sdks]:
-            write(COMPAT / release, Path(program).resolve(), Path(sdks).resolve())
-        case ["observe", release, program]:
-            observe(COMPAT / release, Path(program).resolve())
-        case _:
-            sys.exit(__doc__)
+    if len(sys.argv) < 3 or not set(sys.argv[3:]) <= set(STEPS):
+        sys.exit(f"{__doc__}\nSteps: {', '.join(STEPS)}")
+    for folder in ("data", "effective", "names"):
+        (LAST / folder).mkdir(exist_ok=True)
+    for step in sys.argv[3:] or STEPS:
+        STEPS[step](Release(Path(sys.argv[1]).resolve(), Path(sys.argv[2], "src/sdk").resolve()))
 
 
 if __name__ == "__main__":

@@ -1,13 +1,20 @@
 import com.fasterxml.jackson.databind.ObjectMapper;
 import hapax.HapaxClient;
 import hapax.jackson.JacksonCodec;
+import hapax.servlet.FilterBuilder;
 import hapax.servlet.IdempotencyFilter;
+import hapax.servlet.OnFailure;
+import hapax.servlet.Outcome;
+import hapax.servlet.Webhook;
 import jakarta.servlet.http.HttpServlet;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.math.BigDecimal;
 import java.math.BigInteger;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.LocalDate;
@@ -34,6 +41,8 @@ public final class Service {
     record Card(String number) implements Payment {}
 
     record Receipt(long number, List<Order> orders, Instant at, Optional<Side> side, UUID id, Currency currency) {}
+
+    record Zeros(long number, boolean isRefund, Long tip, Optional<Integer> fee) {}
 
     static final Order ORDER = new Order("é😀", new BigDecimal("9.90"));
     static final Receipt RECEIPT = new Receipt(Long.MAX_VALUE, List.of(ORDER), Instant.ofEpochSecond(1, 500), Optional.of(Side.BUY),
@@ -101,13 +110,15 @@ public final class Service {
         var found = new HashMap<String, Object>();
         REQUESTS.forEach((name, request) -> found.put(name, execute(client, prefix + "-" + name, request, String.class, random())));
         found.put("result-record", execute(client, prefix + "-result-record", 1, Receipt.class, RECEIPT));
+        var zeros = new Zeros(0, false, null, Optional.empty());
+        found.put("result-zeros", execute(client, prefix + "-result-zeros", zeros, Zeros.class, zeros));
         found.put("result-bytes", execute(client, prefix + "-result-bytes", 1, byte[].class, new byte[] {-1, 0}));
         found.put("result-jackson", execute(jackson, prefix + "-result-jackson", ORDER, Order.class, ORDER));
         return found;
     }
 
-    static int serve() throws LifecycleException {
-        var filter = IdempotencyFilter.builder().caller(request -> request.getHeader("X-Merchant")).ignore("/sent").build();
+    static int serve(FilterBuilder options) throws LifecycleException {
+        var filter = options.strict(true).build();
         var tomcat = new Tomcat();
         tomcat.setPort(0);
         tomcat.getConnector().setProperty("address", "127.0.0.1");
@@ -115,8 +126,13 @@ public final class Service {
             context.addFilter("idempotency", filter).addMappingForUrlPatterns(null, true, "/*");
             context.addServlet("charges", new HttpServlet() {
                 @Override
-                protected void doPost(HttpServletRequest request, HttpServletResponse response) throws IOException {
-                    response.setStatus(201);
+                protected void service(HttpServletRequest request, HttpServletResponse response) throws IOException {
+                    int status = request.getHeader("X-Status") == null ? 201 : request.getIntHeader("X-Status");
+                    if (status != 403) {
+                        String line = request.getHeader("Idempotency-Key") + "\n";
+                        Files.writeString(Path.of(System.getenv("LEDGER")), line, StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+                    }
+                    response.setStatus(status);
                     response.setHeader("Location", "/charges/7");
                     response.setContentType("application/json;charset=UTF-8");
                     response.getWriter().write("{\"receipt\": \"" + random() + "\"}");
@@ -138,7 +154,12 @@ public final class Service {
             }
         }
 
-        System.out.write(mapper.writeValueAsBytes(Map.of("answers", answers, "ports", Map.of("servlet", serve()))));
+        var shop = IdempotencyFilter.builder().caller(request -> request.getHeader("X-Merchant")).ignore("/sent")
+                .outcomes(Map.of(403, Outcome.RELEASE));
+        var hook = IdempotencyFilter.builder().oneCaller().operation("hooks.java").webhook(Webhook.STRIPE, OnFailure.IN_DOUBT)
+                .verify((request, body) -> true);
+        var ports = Map.of("servlet", serve(shop), "hook", serve(hook));
+        System.out.write(mapper.writeValueAsBytes(Map.of("answers", answers, "ports", ports)));
         System.out.println();
         System.in.readAllBytes();
         System.exit(0);

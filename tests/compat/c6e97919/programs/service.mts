@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
+import { appendFileSync } from "node:fs";
 import type { AddressInfo, Server } from "node:net";
 import { serve } from "@hono/node-server";
 import express from "express";
@@ -15,18 +16,29 @@ import { Hono } from "hono";
 
 type Order = { id: string; amount: number };
 
+class Debit {
+  constructor(readonly amount: number, readonly at: Date, readonly note?: string) {}
+}
+
 const CONTAINERS = { map: new Map<unknown, unknown>([["b", 1], [2, null]]), set: new Set(["b", "a"]), $set: "é😀" };
 const REQUESTS = {
+  class: new Debit(5, new Date(0)),
+  nested: { items: [new Debit(5, new Date(0), "a")], absent: undefined },
   containers: CONTAINERS,
   numbers: [2n ** 64n + 1n, 1e21, 0.1],
   buffers: [Uint8Array.of(255).buffer, new Blob(["a"], { type: "text/plain" })],
   web: [new URLSearchParams("b=2&a=1"), new Headers({ B: "2", a: "1" })],
 };
-const RESULTS = { containers: CONTAINERS, numbers: REQUESTS.numbers, buffer: Buffer.of(255, 0), bytes: Uint8Array.of(255), none: undefined };
+const RESULTS = { class: REQUESTS.class, containers: CONTAINERS, numbers: REQUESTS.numbers, buffer: Buffer.of(255, 0), bytes: Uint8Array.of(255), none: undefined };
 const headers = { Location: "/charges/7" };
 const hostname = "127.0.0.1";
-const ignore = ["/sent"];
+const common = { strict: true, outcomes: { 403: "release" as const }, ignore: ["/sent"] };
 const receipt = () => ({ receipt: randomUUID() });
+
+function pay(header: (name: string) => unknown): 201 {
+  if (header("x-status") !== "403") appendFileSync(process.env.LEDGER!, `${header("idempotency-key")}\n`);
+  return Number(header("x-status") ?? 201) as 201;
+}
 
 async function checkEndings(): Promise<void> {
   const client = new hapax.Client({ tenant: randomUUID(), timeout_ms: 60_000 });
@@ -73,22 +85,31 @@ async function portOf(server: Server): Promise<number> {
 }
 
 const expressApp = express().use(express.json({ verify: forExpress.keepRawBody }));
-expressApp.use(forExpress.idempotency({ caller: (req) => req.get("x-merchant"), ignore }), (req, res) => {
+expressApp.use(forExpress.idempotency({ caller: (req) => req.get("x-merchant"), ...common }), (req, res) => {
   assert.ok(forExpress.runOf(req)?.token);
-  res.status(201).set(headers).json(receipt());
+  res.status(pay((name) => req.get(name))).set(headers).json(receipt());
 });
 
 const fastify = Fastify();
 fastify.addContentTypeParser("*", { parseAs: "buffer" }, (_request, body, done) => done(null, body));
 await fastify.register(forFastify.idempotency, { caller: (request) => String(request.headers["x-merchant"]) });
-fastify.post("/*", { config: { idempotency: { ignore } } }, (_request, reply) => reply.code(201).headers(headers).send(receipt()));
+fastify.all("/*", { config: { idempotency: common } }, (request, reply) =>
+  reply.code(pay((name) => request.headers[name])).headers(headers).send(receipt()),
+);
 await fastify.listen({ port: 0, host: hostname });
 
 const hono = new Hono();
-hono.post("*", forHono.idempotency({ caller: (c) => c.req.header("x-merchant"), ignore }), (c) => c.json(receipt(), 201, headers));
+hono.all("*", forHono.idempotency({ caller: (c) => c.req.header("x-merchant"), ...common }), (c) =>
+  c.json(receipt(), pay((name) => c.req.header(name)), headers),
+);
 
-const handler = withIdempotency({ caller: (request) => request.headers.get("x-merchant"), ignore }, () =>
-  Response.json(receipt(), { status: 201, headers }),
+const handler = withIdempotency({ caller: (request) => request.headers.get("x-merchant"), ...common }, (request) =>
+  Response.json(receipt(), { status: pay((name) => request.headers.get(name)), headers }),
+);
+
+const hook = withIdempotency(
+  { strict: true, caller: "one", operation: "hooks.typescript", webhook: "stripe", on_failure: "in_doubt", verify: () => true },
+  () => Response.json(receipt(), { status: 201 }),
 );
 
 await checkEndings();
@@ -98,6 +119,7 @@ const ports = {
   express: await portOf(expressApp.listen(0, hostname)),
   fastify: await portOf(fastify.server),
   hono: await portOf(serve({ fetch: hono.fetch, port: 0, hostname })),
+  hook: await portOf(serve({ fetch: hook, port: 0, hostname })),
   fetch: await portOf(serve({ fetch: handler, port: 0, hostname })),
 };
 console.log(JSON.stringify({ answers, ports }));

@@ -1,25 +1,29 @@
-"""A service as a user of release 7543b62c wrote it: `service.py PREFIX...`.
+"""A service as a user of release 0.3.0 wrote it: `service.py PREFIX...`.
 
 It checks the endings of `execute`, runs awkward requests with a key of each prefix, and starts a server for each middleware.
 Then it prints one line, {"answers": {prefix: {case: {reply, value}}}, "ports": {middleware: port}}, and serves until its
-standard input ends."""
+standard input ends. A middleware named `hook` takes Stripe's events.
+
+A handler appends its key to the file LEDGER, and answers with the status in the header `X-Status`. A 403 comes before that effect."""
 
 import asyncio
 import enum
 import json
+import os
 import socket
 import sys
 import threading
 import uuid
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass, is_dataclass
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from fractions import Fraction
-from typing import Any
+from typing import Any, NamedTuple
 from unittest import TestCase
 
 import flask
+import pydantic
 import uvicorn
 from django.conf import settings
 from django.core.wsgi import get_wsgi_application
@@ -46,7 +50,26 @@ class Side(enum.Enum):
     BUY = "buy"
 
 
+class Card(pydantic.BaseModel):
+    number: str
+    limit: Decimal | None = None
+
+
+class Split(NamedTuple):
+    payee: str
+    cents: int
+
+
+@dataclass
+class Receipt:
+    number: int
+    amount: Decimal
+    is_refund: bool = False
+
+
 REQUESTS = {
+    "model": Card(number="4242"),
+    "tuple": Split("bob", 5),
     "dataclass": Order("é😀", Decimal("9.90")),
     "times": [date(2026, 1, 2), datetime(2026, 1, 2, microsecond=1, tzinfo=UTC), timedelta(days=1, microseconds=-1)],
     "texts": [uuid.UUID(int=1), Fraction(1, 3), Side.BUY],
@@ -99,22 +122,52 @@ def answers(prefix: str) -> dict[str, object]:
         first, retry = (client.execute("python", f"{prefix}-{name}", request, lambda run: result) for _ in range(2))
         return {"reply": "replayed" if first.replayed else "fresh", "value": repr(retry.value)}
 
+    def decorated(name: str, result: Any, returns: type) -> object:
+        runs = []
+
+        @hapax.idempotent("python", client=client, key=lambda key, order: key, request=lambda key, order: order)
+        def charge(key: str, order: Order) -> returns:
+            runs.append(key)
+            return result
+
+        charge(f"{prefix}-{name}", Order("a", Decimal("9.90")))
+        retry = charge(f"{prefix}-{name}", Order("a", Decimal("9.90")))
+        members = asdict(retry) if is_dataclass(retry) else dict(retry)
+        return {"reply": "fresh" if runs else "replayed", "value": json.dumps(members, default=str, sort_keys=True)}
+
+    typed = {
+        "result-dataclass": decorated("result-dataclass", Receipt(0, Decimal("1.50")), Receipt),
+        "result-model": decorated("result-model", Card(number="4242", limit=Decimal("1.50")), Card),
+    }
     cases = {f"request-{name}": (it, uuid.uuid4().hex) for name, it in REQUESTS.items()}
-    return {name: execute(name, *it) for name, it in (cases | {f"result-{name}": (1, it) for name, it in RESULTS.items()}).items()}
+    cases |= {f"result-{name}": (1, it) for name, it in RESULTS.items()}
+    return typed | {name: execute(name, *it) for name, it in cases.items()}
 
 
 def receipt() -> dict[str, str]:
     return {"receipt": uuid.uuid4().hex}
 
 
+def pay(key: str | None, status: str | None) -> int:
+    if status != "403":
+        with open(os.environ["LEDGER"], "a") as ledger:
+            ledger.write(f"{key}\n")
+    return int(status or 201)
+
+
+def paid(request: Any) -> int:
+    return pay(request.headers.get("Idempotency-Key"), request.headers.get("X-Status"))
+
+
 def plain(environ: Any, start_response: Any) -> list[bytes]:
     assert environ["hapax.execution"].token
-    start_response("201 Created", [("Content-Type", "application/json"), *LOCATION.items()])
+    status = pay(environ.get("HTTP_IDEMPOTENCY_KEY"), environ.get("HTTP_X_STATUS"))
+    start_response(f"{status} Status", [("Content-Type", "application/json"), *LOCATION.items()])
     return [json.dumps(receipt()).encode()]
 
 
 def serve_wsgi(app: Any) -> int:
-    server = make_server("127.0.0.1", 0, app)
+    server = make_server("127.0.0.1", 0, app, threaded=True)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     return server.server_port
 
@@ -125,21 +178,25 @@ def serve_asgi(app: Any) -> int:
     return listener.getsockname()[1]
 
 
-options: hapax.RouteOptions = {"caller": lambda request: request.headers.get("X-Merchant"), "ignore": ["/sent"]}
+common: hapax.RouteOptions = {"strict": True, "outcomes": {403: "release"}, "ignore": ["/sent"]}
+options: hapax.RouteOptions = {"caller": lambda request: request.headers.get("X-Merchant"), **common}
+hook: hapax.RouteOptions = {"strict": True, "caller": hapax.ONE_CALLER, "operation": "hooks.python", "webhook": "stripe"}
+METHODS = ["POST", "PUT"]
 
 flask_app = flask.Flask(__name__)
-flask_app.add_url_rule("/<path:rest>", "charge", lambda rest: (receipt(), 201, LOCATION), methods=["POST"])
+flask_app.add_url_rule("/<path:rest>", "charge", lambda rest: (receipt(), paid(flask.request), LOCATION), methods=METHODS)
 hapax.flask.Idempotency(flask_app, **options)
 
-asgi_app = Starlette(routes=[Route("/{rest:path}", lambda request: JSONResponse(receipt(), 201, LOCATION), methods=["POST"])])
+asgi_app = Starlette(routes=[Route("/{rest:path}", lambda it: JSONResponse(receipt(), paid(it), LOCATION), methods=METHODS)])
 asgi_app.add_middleware(hapax.asgi.IdempotencyMiddleware, **options)
 
-urlpatterns = [re_path("", lambda request: JsonResponse(receipt(), status=201, headers=LOCATION))]
+urlpatterns = [re_path("", lambda request: JsonResponse(receipt(), status=paid(request), headers=LOCATION))]
 settings.configure(ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"], MIDDLEWARE=["hapax.django.IdempotencyMiddleware"], HAPAX=options)
 
 check_endings()
 ports = {
-    "wsgi": serve_wsgi(hapax.wsgi.IdempotencyMiddleware(plain, caller=lambda it: it.get("HTTP_X_MERCHANT"), ignore=["/sent"])),
+    "wsgi": serve_wsgi(hapax.wsgi.IdempotencyMiddleware(plain, caller=lambda it: it.get("HTTP_X_MERCHANT"), **common)),
+    "hook": serve_wsgi(hapax.wsgi.IdempotencyMiddleware(plain, on_failure="in_doubt", verify=lambda *_: True, **hook)),
     "flask": serve_wsgi(flask_app),
     "django": serve_wsgi(get_wsgi_application()),
     "asgi": serve_asgi(asgi_app),

@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strconv"
 	"time"
 
 	"hapax"
@@ -23,6 +24,19 @@ type order struct {
 	Amount int64  `json:"amount,string"`
 	Note   string `json:",omitempty"`
 	Signed []byte
+}
+
+type debit struct {
+	Amount int64
+	Payee  string `json:"-"`
+	Method any
+}
+
+type receipt struct {
+	Number   int64
+	Fee      int64 `json:",omitempty"`
+	IsRefund bool  `json:",omitempty"`
+	Tip      *int64
 }
 
 var ctx = context.Background()
@@ -69,13 +83,13 @@ func checkEndings() {
 	expect(nil, "e", 1, nil, hapax.Revision(8), hapax.Expect(7))
 }
 
-func execute[T any](client *hapax.Client, key string, request any, result T) map[string]string {
+func execute[T any](client *hapax.Client, key string, request any, result T, options ...hapax.Option) map[string]string {
 	work := func(context.Context, *hapax.Run) (T, error) { return result, nil }
 	reply := "fresh"
-	if must(hapax.Execute(ctx, client, "go", key, request, work)).Replayed {
+	if must(hapax.Execute(ctx, client, "go", key, request, work, options...)).Replayed {
 		reply = "replayed"
 	}
-	retry := must(hapax.Execute(ctx, client, "go", key, request, work))
+	retry := must(hapax.Execute(ctx, client, "go", key, request, work, options...))
 	return map[string]string{"reply": reply, "value": fmt.Sprintf("%#v", retry.Value)}
 }
 
@@ -85,10 +99,13 @@ func answersOf(client *hapax.Client, prefix string) map[string]any {
 	found := map[string]any{
 		"result-struct":  execute(client, prefix+"-result-struct", 1, large),
 		"result-numbers": execute(client, prefix+"-result-numbers", 1, numbers),
+		"result-zeros":   execute(client, prefix+"-result-zeros", 1, receipt{}),
+		"request-exact":  execute(client, prefix+"-request-exact", debit{5, "bob", large}, random(), hapax.ExactRequest()),
 		"result-bytes":   execute(client, prefix+"-result-bytes", 1, []byte{255, 0}),
 	}
 	for name, request := range map[string]any{
 		"request-struct":     large,
+		"request-hidden":     debit{5, "bob", large},
 		"request-numbers":    numbers,
 		"request-times":      []any{time.Unix(1, 500).In(time.FixedZone("", 3600)), time.Second},
 		"request-containers": map[int]any{10: []int(nil), 2: []int{}, 3: json.RawMessage(`{"b": 1.0, "a": 2}`)},
@@ -101,11 +118,28 @@ func answersOf(client *hapax.Client, prefix string) map[string]any {
 }
 
 func charge(w http.ResponseWriter, r *http.Request) {
+	status := http.StatusCreated
+	if text := r.Header.Get("X-Status"); text != "" {
+		status = must(strconv.Atoi(text))
+	}
+	if status != http.StatusForbidden {
+		ledger := must(os.OpenFile(os.Getenv("LEDGER"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600))
+		defer ledger.Close()
+		must(fmt.Fprintln(ledger, r.Header.Get("Idempotency-Key")))
+	}
+
 	run, _ := hapaxhttp.RunFrom(r.Context())
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Location", "/charges/7")
-	w.WriteHeader(http.StatusCreated)
+	w.WriteHeader(status)
 	fmt.Fprintf(w, `{"receipt": "%s-%v"}`, random(), run.Token())
+}
+
+func serve(client *hapax.Client, options ...hapaxhttp.Option) int {
+	once := hapaxhttp.Middleware(client, append(options, hapaxhttp.Strict(true))...)
+	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	go http.Serve(listener, once(http.HandlerFunc(charge)))
+	return listener.Addr().(*net.TCPAddr).Port
 }
 
 func main() {
@@ -118,11 +152,13 @@ func main() {
 	}
 
 	merchant := func(r *http.Request) string { return r.Header.Get("X-Merchant") }
-	once := hapaxhttp.Middleware(client, hapaxhttp.Caller(merchant), hapaxhttp.Ignore("/sent"))
-	listener := must(net.Listen("tcp", "127.0.0.1:0"))
-	go http.Serve(listener, once(http.HandlerFunc(charge)))
-
-	ports := map[string]int{"http": listener.Addr().(*net.TCPAddr).Port}
+	isSigned := func(*http.Request, []byte) bool { return true }
+	stripe := hapaxhttp.Webhook(hapaxhttp.Stripe, hapaxhttp.InDoubtOnFailure)
+	denied := hapaxhttp.Outcomes(map[int]hapaxhttp.Outcome{403: hapaxhttp.OutcomeRelease})
+	ports := map[string]int{
+		"http": serve(client, hapaxhttp.Caller(merchant), hapaxhttp.Ignore("/sent"), denied),
+		"hook": serve(client, hapaxhttp.OneCaller(), hapaxhttp.Operation("hooks.go"), stripe, hapaxhttp.Verify(isSigned)),
+	}
 	fmt.Println(string(must(json.Marshal(map[string]any{"answers": answers, "ports": ports}))))
 	must(io.ReadAll(os.Stdin))
 }

@@ -1,0 +1,39 @@
+"""All that the last release had and today's program lacks. The changelog names each, with its step of the upgrade.
+
+A name stands for every line that begins with it."""
+
+#: Flags and environment variables, as `hapax COMMAND --FLAG`.
+FLAGS: set[str] = set()
+METRICS: set[str] = set()
+#: Members of JSON answers, as in `names/members.txt`.
+MEMBERS: set[str] = set()
+#: Configuration keys that are gone, or have another default.
+VALUES = {"timing.founding_ms", "security.open: false became true"}
+#: The configuration files that need a step of the upgrade, each with a part of the error that names it.
+REFUSED_FILES = {
+    "node-every-field.toml": "timing.founding_ms: remove it",
+    "node-minimal.toml": "security.open",
+    "gateway-every-field.toml": "verified_by_proxy",
+}
+#: The flags with which `hapax policy set` takes policies that protect less.
+WEAKER = ("--weaken",)
+#: The cases of the services whose result under a new key differs from the stored one.
+RESULTS = {"python-result-forms"}
+#: The steps of the upgrade in the release's programs and configuration files: a text, and its replacement.
+EDITS = {
+    # Only `hapax init` founds a cluster.
+    "founding_ms = 5000\n": "",
+    # A node has certificates, or says that it has none.
+    'client = "127.0.0.1:7401"\n': 'client = "127.0.0.1:7401"\n\n[security]\nopen = true\n',
+    # Something checks the signature of a webhook.
+    'webhook = "stripe"\n': 'webhook = "stripe"\nverified_by_proxy = true\n',
+    # Go refuses a request that is nil.
+    '"request-nil":        nil,': '"request-nil": json.RawMessage("null"),',
+}
+
+
+def upgraded(text: str) -> str:
+    """A program or a configuration file of the last release, after the steps of the upgrade."""
+    for old, new in EDITS.items():
+        text = text.replace(old, new)
+    return text
