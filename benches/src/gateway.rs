@@ -80,7 +80,7 @@ pub async fn run(plan: &Plan) -> Result<Times> {
     let mut serving = JoinSet::new();
     serving.spawn(serve(listener));
     let config = format!(
-        "backend = \"http://{service}\"\ncluster = \"{}\"\ntenant = \"bench/load\"\ncaller = \"one\"\nstrict = true\n",
+        "backend = \"http://{service}\"\ncluster = \"{}\"\ntenant = \"bench/load\"\ncaller = \"one\"\n",
         cluster.seeds()
     );
     let ports = free_ports(2)?;

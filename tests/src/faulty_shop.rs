@@ -13,7 +13,7 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use futures_util::stream::{StreamExt as _, iter, once};
 use hapax_client::layer::{IdempotencyLayer, caller};
-use hapax_client::{Client, ClientConfig, Execution};
+use hapax_client::{Client, ClientConfig};
 use serde_json::{Value, json};
 use std::env::var;
 use std::process::ExitCode;
@@ -33,7 +33,6 @@ struct Refused(StatusCode);
 #[derive(Clone)]
 struct Order {
     name: String,
-    run: Option<Execution>,
 }
 
 /// Serves until SIGTERM.
@@ -45,11 +44,10 @@ pub fn main() -> ExitCode {
 }
 
 async fn serve() -> Result<()> {
-    let mut strict = Router::new()
+    let mut orders = Router::new()
         .route("/orders", post(place_order))
         .route("/timed/orders", post(place_timed_order))
         .route("/streamed/orders", post(stream_order));
-    let mut lax = Router::new().route("/lax/orders", post(place_order));
 
     let client = var("HAPAX_CLUSTER")
         .ok()
@@ -58,14 +56,12 @@ async fn serve() -> Result<()> {
     if let Some(client) = &client {
         let tenant = var("HAPAX_TENANT")?;
         let layer = IdempotencyLayer::new(client.clone(), "http").caller(move |_| caller::one(&tenant));
-        strict = strict.route_layer(layer.clone().strict(true));
-        lax = lax.route_layer(layer.strict(false));
+        orders = orders.route_layer(layer);
     }
 
     // To a gateway, its backend has no outside.
     let places: Vec<&str> = PLACES.into_iter().filter(|it| client.is_some() || *it != "hook").collect();
-    let routes = strict
-        .merge(lax)
+    let routes = orders
         .route_layer(from_fn(hook))
         .route("/places", get(async move || json!(places).to_string()))
         .route("/rows/{order}", get(rows));
@@ -137,16 +133,12 @@ fn respond(result: Result<Response>) -> Response {
 impl Order {
     fn of(request: &Request) -> Self {
         let name = request.headers().get("x-order").and_then(|it| it.to_str().ok()).unwrap_or_default();
-        Self { name: name.to_owned(), run: request.extensions().get().cloned() }
+        Self { name: name.to_owned() }
     }
 
     /// Obeys the script, and returns its instruction.
     async fn at(&self, place: &str) -> Result<Value> {
         let instruction = call("SCRIPT", "/at", json!({"order": self.name, "place": place})).await?;
-        if instruction["mark"] == true {
-            self.run.as_ref().context("no run")?.mark().await?;
-        }
-
         if let Some(status) = instruction["status"].as_u64() {
             bail!(Refused(StatusCode::from_u16(status.try_into()?)?));
         }

@@ -67,7 +67,10 @@ fn layer(client: &Client, path: &str, options: &Value) -> Result<IdempotencyLaye
         let headers = list.clone().filter_map(|name| name.parse::<HeaderName>().ok());
         let span = Duration::from_millis(value.as_u64().unwrap_or_default());
         layer = match name.as_str() {
-            "caller" | "on_failure" | "keep_body" => layer,
+            "caller" | "on_failure" => layer,
+            "keep_body" => layer.keep_body(),
+            "secret" => layer.secret(text),
+            "verified_by_proxy" => layer.verified_by_proxy(),
             "strict" => layer.strict(*value == true),
             "any_path" => layer.any_path(),
             "wait_ms" => layer.wait(span),
@@ -89,7 +92,6 @@ fn layer(client: &Client, path: &str, options: &Value) -> Result<IdempotencyLaye
             "fingerprint_headers" => headers.fold(layer, IdempotencyLayer::fingerprint_header),
             "keep_headers" => headers.fold(layer, IdempotencyLayer::keep_header),
             "drop_headers" => headers.fold(layer, IdempotencyLayer::drop_header),
-            "shed_within_ms" => layer.shed_within(span),
             "recover_after_ms" => layer.recover(span, |request, _| recover(request)),
             "outcomes" => {
                 value.as_object().into_iter().flatten().try_fold(layer, |layer, (status, name)| {
@@ -121,9 +123,6 @@ fn layer(client: &Client, path: &str, options: &Value) -> Result<IdempotencyLaye
             }
             _ => bail!("{name} is no option"),
         };
-    }
-    if options["keep_body"] == true {
-        layer = layer.keep_body();
     }
     let (tenant, is_one) = (var("HAPAX_TENANT")?, options["caller"] == "one");
     Ok(layer.caller(

@@ -18,7 +18,6 @@ use std::time::Duration;
 /// The service. Its first statement and `route_layer` are all it needs for idempotency.
 pub(crate) fn service(client: Client, bank: Arc<Bank>) -> Router {
     let once = IdempotencyLayer::new(client, "payments.charge")
-        .strict(true)
         .caller(|request| caller::header(request, "demo", "x-merchant"));
     Router::new().route("/charges", post(charge)).route_layer(once).with_state(bank)
 }
@@ -64,7 +63,7 @@ async fn main() -> anyhow::Result<()> {
     let client = Client::connect(ClientConfig::from_list(&nodes)).await?;
     let listener = tokio::net::TcpListener::bind("127.0.0.1:8080").await?;
     println!(
-        "curl -i localhost:8080/charges -H 'X-Merchant: m1' -H 'Idempotency-Key: 7f0c2a' -d 'order 991'"
+        "curl -i localhost:8080/charges -H 'X-Merchant: m1' -H 'Idempotency-Key: 019b8d6e-5c40-7a31-9f0c-2a6d41e8b753' -d 'order 991'"
     );
     Ok(axum::serve(listener, service(client, Arc::default())).await?)
 }

@@ -32,6 +32,8 @@ def _toml(value: object) -> str:
 def _gateway_file(port: int, backend: int) -> str:
     routes: list[Json] = []
     for path, route in TABLE["routes"].items():
+        if "verify" in route:
+            continue
         options = {name: it for name, it in route.items() if name not in NOT_OF_A_GATEWAY_ROUTE}
         options["key"] = "required" if route.get("required", True) else "optional"
         methods = route.get("methods", ["POST"] if "webhook" in route else ["POST", "PATCH"])

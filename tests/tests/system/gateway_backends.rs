@@ -139,9 +139,7 @@ async fn what_needs_no_protection_passes_as_it_is_and_the_rest_is_in_doubt_when_
         let is_there = !name.starts_with("hapax_gateway_") || counted.contains(&format!("\n{name}"));
         ensure!(is_there, "an alert reads {name}, which the gateway does not have");
     }
-    for (outcome, count) in
-        [("unknown", 1.0), ("in_doubt", 1.0), ("success", 1.0), ("gone", 1.0), ("malformed", 4.0)]
-    {
+    for (outcome, count) in [("unknown", 2.0), ("in_doubt", 2.0), ("success", 0.0), ("malformed", 4.0)] {
         let label = format!("outcome=\"{outcome}\"");
         let found = http::metric(&counted, "hapax_gateway_requests_total", &[&label]);
         ensure!((found - count).abs() < 0.5, "{outcome}: {found} instead of {count}");
@@ -269,7 +267,7 @@ async fn protected(at: &str, backend: &Backend) -> Result<()> {
     })
     .await?;
     let retry = ask(at, "POST /stream", &keyed("stream")).await?;
-    ensure!(retry.starts_with("HTTP/1.1 410") && retry.contains("\"result_kept\":false"), "{retry}");
+    ensure!(retry.starts_with("HTTP/1.1 409") && retry.contains("in_doubt"), "{retry}");
     ensure!(backend.requests.load(Ordering::SeqCst) == before + 2, "each was to run once");
     Ok(())
 }

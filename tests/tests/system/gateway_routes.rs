@@ -8,15 +8,16 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use hapax_tests::ports::Ports;
 use hapax_tests::{Gateway, Spec, TestCluster, http, program};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tokio::net::TcpListener;
+use tokio::task::JoinSet;
 
 const SETTINGS: &str = r#"
 caller = ["authorization", "header:stripe-account"]
 origins = ["https://shop.example"]
 unmatched = "refuse"
-shed_within_ms = 0
 limits.request_bytes = 100
 "#;
 
@@ -37,10 +38,6 @@ key = "optional"
 
 [[route]]
 match = "POST /drafts"
-
-[[route]]
-match = "POST /shed"
-shed_within_ms = 60000
 
 [[route]]
 match = "POST /busy/released"
@@ -103,38 +100,130 @@ fn key(key: &str) -> String {
 
 fn backend(request: &Request) -> Response {
     match request.uri().path() {
-        "/shed" | "/busy" | "/busy/released" => StatusCode::SERVICE_UNAVAILABLE.into_response(),
+        "/busy" | "/busy/released" => StatusCode::SERVICE_UNAVAILABLE.into_response(),
+        "/conflict" => StatusCode::CONFLICT.into_response(),
+        "/forbidden" => StatusCode::FORBIDDEN.into_response(),
         "/moved" => (StatusCode::PERMANENT_REDIRECT, [("location", "/moved/")]).into_response(),
         _ => (StatusCode::CREATED, [("etag", "1")], "receipt").into_response(),
     }
 }
 
+/// A cluster and a backend, for one gateway after the other.
+struct Stage {
+    cluster: TestCluster,
+    backend: SocketAddr,
+    runs: Arc<AtomicU32>,
+    ports: Ports,
+    _serving: JoinSet<std::io::Result<()>>,
+}
+
+impl Stage {
+    async fn start() -> Result<Self> {
+        let cluster = TestCluster::start(program!(), Spec::nodes(1)).await?;
+        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        let address = listener.local_addr()?;
+        let runs = Arc::<AtomicU32>::default();
+
+        let counted = Arc::clone(&runs);
+        let routes = Router::new().fallback(move |request: Request| {
+            counted.fetch_add(1, Ordering::SeqCst);
+            std::future::ready(backend(&request))
+        });
+        let mut serving = JoinSet::new();
+        serving.spawn(async move { axum::serve(listener, routes).await });
+        Ok(Self { cluster, backend: address, runs, ports: Ports::take()?, _serving: serving })
+    }
+
+    async fn shop(&self, name: &str, settings: &str) -> Result<Shop> {
+        let config = format!(
+            "backend = \"http://{}\"\ncluster = \"{}\"\n{settings}",
+            self.backend,
+            self.cluster.seeds()
+        );
+        let [listen, metrics] = [0, 1].map(|n| format!("127.0.0.1:{}", self.ports.base() + n));
+        let gateway =
+            Gateway::start(self.cluster.program(), &self.cluster.path(name), listen, metrics, &config)
+                .await?;
+        Ok(Shop { gateway, runs: Arc::clone(&self.runs) })
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_routes_a_post_needs_a_key_and_no_request_with_one_runs_twice() -> Result<()> {
+    let stage = Stage::start().await?;
+    let shop = stage.shop("gateway", "caller = \"one\"").await?;
+    shop.expect(("POST /charges", "x-idempotency-key: k\r\n", ""), 400, false).await?;
+    shop.expect(("PUT /charges", "", ""), 201, true).await?;
+
+    for (line, first, retry) in [
+        ("PUT /charges", 201, 201),
+        ("DELETE /charges", 201, 201),
+        ("POST /conflict", 409, 409),
+        ("POST /forbidden", 403, 403),
+        ("POST /busy", 503, 409),
+    ] {
+        shop.expect((line, &key(line), ""), first, true).await?;
+        shop.expect((line, &key(line), ""), retry, false).await?;
+    }
+    stage.cluster.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_beside_the_routes_is_honoured_unless_its_path_is_exempt() -> Result<()> {
+    const EXEMPT: &str =
+        "caller = \"one\"\n[[route]]\nmatch = \"POST /uploads/{*path}\"\nkey = \"ignored\"\n";
+    let stage = Stage::start().await?;
+    let shop = stage.shop("routes", &format!("{EXEMPT}[[route]]\nmatch = \"POST /charges\"")).await?;
+    shop.expect(("POST /search", "", ""), 201, true).await?;
+    for (line, is_exempt) in [
+        ("POST /charges.json", false),
+        ("PUT /charges", false),
+        ("COPY /charges", false),
+        ("POST /uploads/a", true),
+        ("POST /uploads/../charges", false),
+        ("POST /uploads/..%2Frefunds", false),
+        ("POST /uploads/a?_method=DELETE", false),
+    ] {
+        shop.expect((line, &key(line), ""), 201, true).await?;
+        shop.expect((line, &key(line), ""), 201, is_exempt).await?;
+    }
+    drop(shop);
+
+    // An exemption does not lift the need for a key elsewhere.
+    let shop = stage.shop("exemption", EXEMPT).await?;
+    shop.expect(("POST /uploads/a", "", ""), 201, true).await?;
+    shop.expect(("POST /charges", "", ""), 400, false).await?;
+    stage.cluster.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_method_gets_an_unsigned_delivery_past_the_secret() -> Result<()> {
+    const WEBHOOK: &str = r#"caller = "one"
+        route = [{ match = "POST /hook", operation = "hook", webhook = "github", secret = "It's a Secret to Everybody" }]"#;
+    const SIGNED: &str = "x-github-delivery: 1\r\n\
+        x-hub-signature-256: sha256=757107ea0eb2509fc211221cce984b8a37570b6d7586c22c46f4379c8b043e17\r\n";
+    let stage = Stage::start().await?;
+    let shop = stage.shop("gateway", WEBHOOK).await?;
+    for line in ["POST /hook", "PUT /hook", "GET /hook/"] {
+        shop.expect((line, SIGNED, "Hello, Moon!"), 400, false).await?;
+    }
+    for runs in [true, false] {
+        shop.expect(("POST /hook", SIGNED, "Hello, World!"), 201, runs).await?;
+    }
+    shop.expect(("GET /health", "", ""), 201, true).await?;
+    ensure!(!shop.gateway.tail().contains("Everybody"), "the log has the secret");
+    stage.cluster.finish()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn routes_protect_every_spelling_and_follow_their_settings() -> Result<()> {
-    let cluster = TestCluster::start(program!(), Spec::nodes(1)).await?;
-    let listener = TcpListener::bind("127.0.0.1:0").await?;
-    let (at, runs) = (listener.local_addr()?, Arc::<AtomicU32>::default());
-    let counted = Arc::clone(&runs);
-    let routes = Router::new().fallback(move |request: Request| {
-        counted.fetch_add(1, Ordering::SeqCst);
-        std::future::ready(backend(&request))
-    });
-    let server = tokio::spawn(async move { axum::serve(listener, routes).await });
-    let ports = Ports::take()?;
-    let start = async |name: &str, port: u16, routes: &str| -> Result<Shop> {
-        let config =
-            format!("backend = \"http://{at}\"\ncluster = \"{}\"\n{SETTINGS}{routes}{REST}", cluster.seeds());
-        let (listen, metrics) = (format!("127.0.0.1:{port}"), format!("127.0.0.1:{}", port + 1));
-        let gateway =
-            Gateway::start(cluster.program(), &cluster.path(name), listen, metrics, &config).await?;
-        Ok(Shop { gateway, runs: Arc::clone(&runs) })
-    };
+    let stage = Stage::start().await?;
 
     // Where an escaped path misses its route, the last route takes it.
-    let earlier = start("earlier", ports.base(), "").await?;
+    let earlier = stage.shop("earlier", &format!("{SETTINGS}{REST}")).await?;
     earlier.expect(("POST /v1/charges%3Acapture", &key("early"), "{}"), 201, true).await?;
     drop(earlier);
-    let shop = start("gateway", ports.base(), ROUTES).await?;
+    let shop = stage.shop("gateway", &format!("{SETTINGS}{ROUTES}{REST}")).await?;
     shop.expect(("POST /v1/charges%3Acapture", &key("early"), "{}"), 201, false).await?;
 
     spellings(&shop).await.with_context(|| shop.gateway.tail())?;
@@ -142,8 +231,7 @@ async fn routes_protect_every_spelling_and_follow_their_settings() -> Result<()>
     outcomes(&shop).await.with_context(|| shop.gateway.tail())?;
     refusals(&shop).await.with_context(|| shop.gateway.tail())?;
     other_keys(&shop).await.with_context(|| shop.gateway.tail())?;
-    server.abort();
-    cluster.finish()
+    stage.cluster.finish()
 }
 
 async fn spellings(shop: &Shop) -> Result<()> {
@@ -182,7 +270,7 @@ async fn requests(shop: &Shop) -> Result<()> {
 }
 
 async fn outcomes(shop: &Shop) -> Result<()> {
-    for (line, retry) in [("POST /busy", 409), ("POST /shed", 503), ("POST /busy/released", 503)] {
+    for (line, retry) in [("POST /busy", 409), ("POST /busy/released", 503)] {
         shop.expect((line, &key(line), ""), 503, true).await?;
         shop.expect((line, &key(line), ""), retry, retry == 503).await?;
     }

@@ -53,6 +53,8 @@ async fn any_node_takes_any_step_of_a_middleware_again() -> Result<()> {
     values(&nodes).await?;
     doubts(&nodes).await?;
     marks(&nodes).await?;
+    lax_options(&nodes).await?;
+    retried_webhooks(&nodes).await?;
     refusals(&nodes).await?;
     nodes.0.finish()
 }
@@ -72,7 +74,7 @@ async fn values(nodes: &Nodes) -> Result<()> {
 
 async fn doubts(nodes: &Nodes) -> Result<()> {
     for (key, response) in [
-        ("no time", json!({"status": 503, "body": ""})),
+        ("quick", json!({"status": 503, "body": ""})),
         ("raised", json!({"status": 503, "body": "", "elapsed_ms": 1, "raised": true})),
     ] {
         let end = nodes.ending(key, response).await?;
@@ -86,6 +88,33 @@ async fn doubts(nodes: &Nodes) -> Result<()> {
             nodes.call("resolve", &call, reply).await?;
         }
         ensure!(nodes.call("claim", &claim(key), "replayed").await?["http"]["status"] == 402);
+    }
+    Ok(())
+}
+
+/// A middleware of 0.3.0 may ask for releases by status, and gets none.
+async fn lax_options(nodes: &Nodes) -> Result<()> {
+    for (status, retry) in [(403, "replayed"), (409, "replayed"), (429, "in_doubt"), (503, "in_doubt")] {
+        let key = format!("lax {status}");
+        let mut end = nodes.ending(&key, json!({"status": status, "body": "", "elapsed_ms": 1})).await?;
+        end["route"] = json!({"strict": false, "shed_within_ms": 60_000});
+        nodes.call("end", &end, if retry == "replayed" { "completed" } else { "released" }).await?;
+        nodes.call("claim", &claim(&key), retry).await?;
+    }
+    Ok(())
+}
+
+/// The lease of a delivery lapses into doubt, unless its route has `retry`. Its claim need not say so.
+async fn retried_webhooks(nodes: &Nodes) -> Result<()> {
+    for (on_failure, reply) in [("retry", "granted"), ("in_doubt", "in_doubt")] {
+        let mut call = claim(on_failure);
+        call["operation"] = "hook".into();
+        call["route"] =
+            json!({"webhook": "github", "on_failure": on_failure, "key_from": "header:Idempotency-Key"});
+        call["lease_ms"] = 1000.into();
+        nodes.call("claim", &call, "granted").await?;
+        call["wait_ms"] = 15_000.into();
+        nodes.call("claim", &call, reply).await?;
     }
     Ok(())
 }
@@ -133,7 +162,8 @@ async fn refusals(nodes: &Nodes) -> Result<()> {
         ("http", "body", json!(null), "invalid", "http.body", None),
         ("http", "body", json!("{}"), "invalid", "http.body", None),
         ("route", "onlly", json!([]), "invalid", "route.onlly", None),
-        ("route", "webhook", json!("stripe"), "invalid", "route.on_failure", None),
+        ("route", "webhook", json!("stripe"), "invalid", "operation", None),
+        ("route", "secret", json!("private"), "invalid", "route.secret", None),
     ] {
         let mut call = claim("k");
         call[object][member] = value;

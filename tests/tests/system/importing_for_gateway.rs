@@ -25,7 +25,7 @@ key_from = "path:id"
 const ROWS: &str = r#"merchant;account;path;key;body;code;response;refund
 m-1;;charges/7/refund;k1;{"cents": 5, "sent": 1};201;{"id": "re_1"};re_1
 Müller;a1;charges/8/refund;k, 2;{};402;declined;re_2
-m-1;;charges/9/refund;k3;{};429;later;re_3
+m-1;;charges/9/refund;k3;{};307;moved;re_3
 m-1;;charges/9/refund;k4;{};504;timeout;re_4
 m-1;;charges/9/refund;k5;\N;201;{};re_5
 m-1;;orders/12;12;"";204;;re_6

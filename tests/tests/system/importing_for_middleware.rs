@@ -88,8 +88,7 @@ async fn keys_from_other_places(cluster: &TestCluster) -> Result<()> {
     of_list["http"]["parameters"] = json!({"id": "o:1"});
     retry(cluster, of_list, r#"{"part":2}"#, "replayed", 204).await?;
 
-    import(cluster, rows, &format!("{common}|--operation|own|--key-from|function|--key|k|--strict=false"))
-        .await?;
+    import(cluster, rows, &format!("{common}|--operation|own|--key-from|function|--key|k")).await?;
     for (key, id, body, reply) in
         [("\"f\"", "o%3A1", r#"{"part":2}"#, "replayed"), ("g", "o2", r#"{"part":1}"#, "granted")]
     {
@@ -132,7 +131,12 @@ async fn mistakes(cluster: &TestCluster) -> Result<()> {
         ("--operation|http|--request|req", 0, "imported with --http"),
         ("--http|POST https://a/", 2, "--caller COLUMN or --one-caller"),
         ("--http|POST https://a/|--tenant|shop/{m}", 2, "name the client's column with --caller"),
-        ("--http|POST https://a/|--one-caller|--webhook|svix", 2, "--on-failure: must be"),
+        (
+            "--http|POST https://a/|--one-caller|--operation|a|--webhook|svix|--on-failure|x",
+            2,
+            "--on-failure: is not",
+        ),
+        ("--http|POST https://a/|--one-caller|--strict=false", 2, "--strict: must not be false"),
         (
             "--http|POST https://a/|--one-caller|--fingerprint-headers|X-A",
             1,

@@ -20,9 +20,8 @@ Try it, with `hapax dev` running and your service on port 3000:
   $ cat gateway.toml
   backend = \"http://127.0.0.1:3000\"
   caller = \"one\"
-  strict = true
   $ hapax gateway --config gateway.toml
-  $ curl -i localhost:8080/charges -H 'Idempotency-Key: 7f0c2a' -d 'order 991'
+  $ curl -i localhost:8080/charges -H 'Idempotency-Key: 019b8d6e-5c40-7a31-9f0c-2a6d41e8b753' -d 'order 991'
       send it twice: the second answer has `idempotent-replayed: true`
 
 In production, configure how callers are identified, and which routes are protected:
@@ -32,7 +31,7 @@ In production, configure how callers are identified, and which routes are protec
   tenant = \"acme\"
   caller = \"header:x-merchant\"         set by your authenticating proxy: separate keys for each merchant
   [[route]]
-  match = \"POST /charges/{id}/refund\"  the first matching route applies; other requests pass through
+  match = \"POST /charges/{id}/refund\"  the first matching route applies; other requests need no key
   operation = \"payments.refund\"
   key = \"required\"
 
@@ -83,6 +82,7 @@ fn check(config: &GatewayConfig) -> Findings {
         let warnings = findings.note(checked).unwrap_or_default();
         findings.warnings.extend(warnings);
     }
+    findings.note(config.check_secrets());
     findings.listen("listen", &config.listen);
     findings.listen("metrics", &config.metrics);
     findings

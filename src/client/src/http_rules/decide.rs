@@ -19,15 +19,6 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) const OTHER_PATH: &str = "an event arrived at another path than its first delivery, and is not handled there: give each \
     endpoint an operation of its own, or set `any_path` for an endpoint that has moved";
 
-/// What a claim compares.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Compared {
-    /// The fingerprint and the fields.
-    All,
-    /// The fingerprint, which for a delivery leaves out its path.
-    Fingerprint,
-}
-
 /// The result of a claim.
 pub(crate) enum Decision<G> {
     /// The request runs under this grant.
@@ -46,7 +37,7 @@ pub(crate) trait Claimant: Sync {
     /// Whether a takeover runs while it is unknown whether its request was redirected before.
     const RUNS_IF_LOOKUP_FAILS: bool;
 
-    fn claim(&self, compared: Compared) -> impl Future<Output = Result<Decision<Self::Grant>, Error>> + Send;
+    fn claim(&self) -> impl Future<Output = Result<Decision<Self::Grant>, Error>> + Send;
 
     /// Whether an earlier attempt started and did not complete.
     fn is_takeover(grant: &Self::Grant) -> bool;
@@ -77,23 +68,18 @@ impl<C: Calls, K: Claimant> Deciding<'_, C, K> {
         Ok(self.unless_redirected(decision).await.unwrap_or_else(Decision::Undecided))
     }
 
-    /// Deliveries differ only in their path. Without `strict`, an id at another path counts as the same event.
+    /// Deliveries differ only in their path.
     async fn decide_delivery(&self, warnings: &mut Vec<&'static str>) -> Result<Decision<K::Grant>, Error> {
-        let decision = self.claimant.claim(Compared::All).await?;
-        if self.route.any_path || !matches!(decision, Decision::Answer(Reply::Mismatch(_), _)) {
-            return Ok(decision);
+        let decision = self.claimant.claim().await?;
+        if !self.route.any_path && matches!(decision, Decision::Answer(Reply::Mismatch(_), _)) {
+            warnings.push(OTHER_PATH);
         }
-
-        warnings.push(OTHER_PATH);
-        if self.route.is_strict() {
-            return Ok(decision);
-        }
-        Ok(self.claimant.claim(Compared::Fingerprint).await.unwrap_or_else(Decision::Undecided))
+        Ok(decision)
     }
 
     /// A takeover may be the retry of a request that was redirected. It gets the same redirect.
     async fn claim(&self) -> Result<Decision<K::Grant>, Error> {
-        let grant = match self.claimant.claim(Compared::All).await? {
+        let grant = match self.claimant.claim().await? {
             Decision::Run(grant) if K::is_takeover(&grant) => grant,
             decision => return Ok(decision),
         };

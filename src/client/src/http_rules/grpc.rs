@@ -1,6 +1,6 @@
 //! gRPC and gRPC-Web, which answer 200 to failed calls too: their outcome is in `grpc-status`.
 //!
-//! gRPC over HTTP/2 is exempt from protection, because its requests may be streams. gRPC-Web is not: its request is one
+//! gRPC over HTTP/2 cannot be protected, because its requests may be streams. gRPC-Web can: its request is one
 //! message, and its status is in the headers or in the last frame of the body.
 
 use super::media_type;
@@ -29,8 +29,8 @@ pub(crate) struct Status {
     pub(crate) has_message: bool,
 }
 
-/// Whether a request is gRPC itself, which passes unprotected.
-pub(crate) fn is_exempt(request: &Parts) -> bool {
+/// Whether a request is gRPC itself, and not gRPC-Web.
+pub(crate) fn is_native(request: &Parts) -> bool {
     let essence = media_type(&request.headers);
     let is_grpc = essence == b"application/grpc" || essence.starts_with(b"application/grpc+");
     is_grpc && request.version == Version::HTTP_2

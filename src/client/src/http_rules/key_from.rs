@@ -5,7 +5,7 @@
 
 use super::fingerprint::decoded_body;
 use super::problem::Problem;
-use super::{key, media_type, parameters};
+use super::{is_form, key, parameters};
 use crate::fingerprint::exact::Json;
 use hapax_core::Key;
 use http::HeaderName;
@@ -16,7 +16,6 @@ use std::sync::Arc;
 
 /// The members that tell Adyen's events apart.
 const ADYEN_PARTS: [&str; 3] = ["pspReference", "eventCode", "success"];
-const FORM: &[u8] = b"application/x-www-form-urlencoded";
 
 /// The decoded parameters of a path that a middleware's framework has matched, as an extension of the request.
 #[derive(Clone, Debug)]
@@ -241,7 +240,7 @@ fn joined(parts: Vec<Option<Key>>) -> Result<Option<Vec<u8>>, &'static str> {
 
 /// Adyen sends one event, as JSON or as a form. A second one would be dropped with a duplicate of the first.
 fn adyen_parts(request: &Parts, body: &[u8]) -> Result<KeyFrom, &'static str> {
-    if media_type(&request.headers) == FORM {
+    if is_form(&request.headers) {
         return Ok(KeyFrom::all(ADYEN_PARTS.map(KeyFrom::form)));
     }
     if Json::parse(body).is_ok_and(|document| document.pointer("/notificationItems/1").is_some()) {
@@ -263,7 +262,7 @@ fn in_json(body: &[u8], pointer: &str, role: Role) -> Result<Option<Vec<u8>>, &'
 }
 
 fn in_form(request: &Parts, body: &[u8], name: &str) -> Result<Option<Vec<u8>>, &'static str> {
-    if media_type(&request.headers) != FORM {
+    if !is_form(&request.headers) {
         return Err("is in a body that is not application/x-www-form-urlencoded");
     }
     let mut named = parameters::decode(body).into_iter().filter(|it| it.name == name.as_bytes());

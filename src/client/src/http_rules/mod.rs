@@ -11,7 +11,7 @@ pub(crate) mod fingerprint;
 pub(crate) mod first_sent_from;
 pub(crate) mod grpc;
 pub(crate) mod headers;
-mod key;
+pub(crate) mod key;
 pub(crate) mod key_from;
 pub(crate) mod method;
 mod options;
@@ -24,13 +24,14 @@ pub(crate) mod redirect;
 pub mod remote;
 pub(crate) mod replay;
 pub(crate) mod route;
+mod signature;
 pub(crate) mod webhook;
 
 pub use calls::Calls;
 pub use fingerprint::BodyDigest;
 pub use key::KeyPresence;
 pub use key_from::PathParameters;
-pub use options::{DEFAULT_OPERATION, Faults, KeyPlaces, Options};
+pub use options::{DEFAULT_OPERATION, Faults, KeyPlaces, Options, guessing_options};
 pub use outcome::Outcome;
 pub use places::{Place, SeenPlaces};
 pub use problem::Problem;
@@ -46,6 +47,10 @@ pub(crate) const REQUEST_BYTES: usize = 1 << 20;
 fn media_type(headers: &HeaderMap) -> Vec<u8> {
     let content_type = headers.get(CONTENT_TYPE).map_or(&b""[..], HeaderValue::as_bytes);
     content_type.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii().to_ascii_lowercase()
+}
+
+fn is_form(headers: &HeaderMap) -> bool {
+    media_type(headers) == b"application/x-www-form-urlencoded"
 }
 
 pub(crate) fn is_event_stream(headers: &HeaderMap) -> bool {

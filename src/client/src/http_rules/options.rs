@@ -12,7 +12,6 @@ use super::webhook::{self, OnFailure, Webhook};
 use http::{HeaderName, StatusCode};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 /// The operation of a route that names none.
 pub const DEFAULT_OPERATION: &str = "http";
@@ -37,7 +36,9 @@ pub struct Options<'a> {
     pub keep_headers: &'a [String],
     pub drop_headers: &'a [String],
     pub outcomes: &'a BTreeMap<String, String>,
+    /// Refused if it is set.
     pub shed_within_ms: Option<u64>,
+    /// Refused if it is false.
     pub strict: Option<bool>,
 }
 
@@ -78,7 +79,6 @@ impl Options<'_> {
         route.webhook = self.webhook(&mut faults);
         route.any_path = self.any_path;
         route.keep_body = self.keep_body;
-        route.outcomes.strict = self.strict;
         route.rules.members = self.members(&mut faults);
         self.headers(&mut route, &mut faults);
         match self.first_sent_from.map(FirstSentFrom::parse).transpose() {
@@ -88,12 +88,10 @@ impl Options<'_> {
         if route.compares_first_sent() {
             faults.push(("first_sent_from", "names a header that is also in fingerprint_headers".into()));
         }
-        if let Some(ms) = self.shed_within_ms {
-            route.outcomes.shed_within = Duration::from_millis(ms);
-        }
-        route.outcomes.by_status = self.outcomes(&mut faults);
+        faults.extend(guessing_options(self.strict, self.shed_within_ms));
+        route.outcomes = self.outcomes(&mut faults);
         let is_allowed = |(status, outcome): (&StatusCode, &Outcome)| webhook::may_have(*status, *outcome);
-        if self.webhook.is_some() && !route.outcomes.by_status.iter().all(is_allowed) {
+        if self.webhook.is_some() && !route.outcomes.iter().all(is_allowed) {
             faults.push(("outcomes", "must be release or in_doubt: a webhook remembers only a 2xx".into()));
         }
         if faults.is_empty() { Ok(route) } else { Err(faults) }
@@ -107,9 +105,9 @@ impl Options<'_> {
             check(!self.keep_body, "keep_body", "applies only to a webhook");
             return None;
         };
-        let on_failure = self.on_failure.and_then(OnFailure::by_name);
+        let on_failure = self.on_failure.map_or(Some(OnFailure::default()), OnFailure::by_name);
         check(sender.is_some(), "webhook", "is not stripe, github, shopify, standard, adyen, twilio or svix");
-        check(on_failure.is_some(), "on_failure", "must be retry or in_doubt for a webhook");
+        check(on_failure.is_some(), "on_failure", "is not retry or in_doubt");
         check(self.operation != DEFAULT_OPERATION, "operation", "must be the webhook's own");
         for (name, list) in [
             ("only", self.only),
@@ -180,6 +178,18 @@ impl Options<'_> {
         };
         self.outcomes.iter().filter_map(parse).collect()
     }
+}
+
+/// The faults of the options that would let a status alone release a key.
+#[must_use]
+pub fn guessing_options(strict: Option<bool>, shed_within_ms: Option<u64>) -> Faults {
+    const REMEDY: &str = "a status alone does not prove that nothing was done. Remove it, and let a rate limiter send \
+        `Hapax-Outcome: release`, or set `outcomes` for its status";
+    let faults = [
+        (strict == Some(false)).then(|| ("strict", format!("must not be false: {REMEDY}"))),
+        shed_within_ms.map(|_| ("shed_within_ms", format!("must not be set: {REMEDY}"))),
+    ];
+    faults.into_iter().flatten().collect()
 }
 
 pub(crate) fn can_be_compared(name: &HeaderName) -> bool {

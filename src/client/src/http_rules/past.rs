@@ -6,7 +6,6 @@ use crate::execute::{Ending, stored};
 use bytes::Bytes;
 use hapax_core::OutcomeClass;
 use http::Response;
-use std::time::Duration;
 
 impl Route {
     /// The stored form of a response, which has no body if that is not known. Its status decides unless an outcome is
@@ -27,9 +26,6 @@ impl Route {
             whole: response.body().as_ref().map(|body| (body, None)),
             has_begun: false,
             is_grpc: false,
-            // How long it took is not known, so nothing counts as shed load.
-            to_status: Duration::MAX,
-            to_end: Duration::MAX,
         };
         match self.judge(&answered).ending {
             Ending::Success(it) => Ok(stored().outcome(OutcomeClass::Success, &it)),

@@ -75,7 +75,12 @@ impl Problem {
         Self::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", &title)
     }
 
-    /// A request that the application's `verify` has refused.
+    /// A request with a key that cannot be honoured.
+    pub(crate) fn unprotectable() -> Self {
+        Self::invalid("key", "is not supported for this kind of request, such as gRPC")
+    }
+
+    /// A request whose signature is not valid.
     pub(crate) fn unverified() -> Self {
         Self::invalid("signature", "is not valid")
     }

@@ -4,14 +4,14 @@
 //! needs of the request travels with the middleware, as a [`Context`].
 
 use super::calls::Calls;
-use super::decide::{Claimant, Compared, Deciding, Decision};
+use super::decide::{Claimant, Deciding, Decision};
 use super::fingerprint::{BodyDigest, Target};
 use super::outcome::{self, Outcome};
 use super::places::Place;
 use super::problem::Problem;
 use super::redirect::Redirect;
 use super::route::{Answered, Route};
-use super::{KeyPresence, REQUEST_BYTES, first_sent_from, grpc, key, replay};
+use super::{KeyPresence, REQUEST_BYTES, grpc, key, replay};
 use crate::error::Error;
 use crate::execute::{Ending, omit_result, stored};
 use crate::fingerprint::Print;
@@ -21,12 +21,15 @@ use bytes::Bytes;
 use hapax_core::reply::{Granted, Mismatch};
 use hapax_core::request::{ClaimAsk, CompleteAsk, ReleaseAsk, ResolveAsk};
 use hapax_core::{
-    Address, Answer, Ask, ErrorCode, Fields, Invalid, Key, OutcomeClass, Reason, Reply, Token, Witness,
+    Address, Answer, Ask, Dated, ErrorCode, Invalid, Key, OutcomeClass, Reason, Reply, Token, Witness,
 };
+use http::Response;
 use http::request::Parts;
-use http::{Response, StatusCode};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+
+/// What the application must hear of a key that is held back.
+const HELD_BACK: &str = "a request got 503 because the cluster may have lost the record of its key: `hapax status` says \
+    how to end that. A key that is a UUID of version 7 does not wait";
 
 /// A request that is protected.
 #[derive(Debug)]
@@ -35,6 +38,8 @@ pub struct Keyed {
     pub key: Key,
     /// Its fingerprint.
     pub print: Print,
+    /// The time that it has in its body.
+    pub dated: Option<Dated>,
     /// What its later steps need.
     pub context: Context,
     /// Why its whole body counts, although members are chosen or ignored.
@@ -67,8 +72,6 @@ pub struct Step {
 pub struct Ended {
     /// The name of the outcome.
     pub outcome: &'static str,
-    /// The status, if nothing else says that the key may be released.
-    pub released_by: Option<StatusCode>,
     /// The call that recorded it.
     pub step: Step,
 }
@@ -78,8 +81,6 @@ pub struct Ended {
 pub struct Handled {
     /// Its response; without a body if that is a stream or too large.
     pub response: Response<Option<Bytes>>,
-    /// The time from its call to its status.
-    pub took: Duration,
     /// Whether the framework made the response of an exception.
     pub raised: bool,
     /// Whether the work is known to have begun.
@@ -136,6 +137,7 @@ impl Route {
             Keyed {
                 key,
                 print: identity.print,
+                dated: self.dated(body),
                 context,
                 fallback: identity.fallback,
                 places: identity.places,
@@ -151,8 +153,13 @@ impl Route {
         let refusal = |error| Some(self.not_claimed(error).into_bytes());
         let mut warnings = Vec::new();
         let decided = deciding.decide(&mut warnings).await;
-        let decided = decided
-            .or_else(|error| if error.is_held_back() { Ok(Decision::Undecided(error)) } else { Err(error) });
+        let decided = match decided {
+            Err(error) if error.is_held_back() => {
+                warnings.push(HELD_BACK);
+                Ok(Decision::Undecided(error))
+            }
+            decided => decided,
+        };
         let (reply, witness, response) = match decided {
             Ok(Decision::Run((granted, witness))) => (Reply::Granted(granted), witness, None),
             Ok(Decision::Answer(reply, witness)) => {
@@ -166,7 +173,7 @@ impl Route {
             ),
             Err(error) => {
                 let is_for_client =
-                    error.code() == ErrorCode::Quota || first_sent_from::is_required_by(&error);
+                    error.code() == ErrorCode::Quota || self.fault_of_request(&error).is_some();
                 let response = refusal(&error).filter(|_| is_for_client);
                 (Reply::Error(error.to_refusal()), None, response)
             }
@@ -180,7 +187,7 @@ impl Route {
         calls: &impl Calls,
         (address, token): (Address, Token),
         context: &Context,
-        Handled { response, took, raised, has_begun }: Handled,
+        Handled { response, raised, has_begun }: Handled,
     ) -> Ended {
         let (mut parts, body) = response.into_parts();
         let crash = (raised && parts.status.as_u16() >= 500).then_some(Outcome::InDoubt);
@@ -191,9 +198,6 @@ impl Route {
             headers: &parts.headers,
             whole: body.as_ref().map(|body| (body, None)),
             is_grpc: context.is_grpc,
-            to_status: took,
-            // A middleware does not say when the body ended, so a status in it is never taken for shed load.
-            to_end: if body.as_ref().is_some_and(Bytes::is_empty) { took } else { Duration::MAX },
         });
         if let Some(metadata) = judged.redirect.filter(|_| !token.is_none()) {
             context.redirect(&address).store(calls, metadata).await;
@@ -223,7 +227,7 @@ impl Route {
             _ => None,
         };
         let step = Step { answer, response, warnings: warning.into_iter().collect() };
-        Ended { outcome: name, released_by: judged.released_by, step }
+        Ended { outcome: name, step }
     }
 
     pub(crate) fn retention_ms(&self) -> Option<u64> {
@@ -284,13 +288,10 @@ impl<C: Calls> Claimant for Remote<'_, C> {
     // under the handler that another has started.
     const RUNS_IF_LOOKUP_FAILS: bool = false;
 
-    async fn claim(&self, compared: Compared) -> Result<Decision<Self::Grant>, Error> {
+    async fn claim(&self) -> Result<Decision<Self::Grant>, Error> {
         let mut ask = self.ask.clone();
         // The middleware does not hear that a later claim was unanswered, so it would not give up its mark.
         ask.mark &= !self.has_claimed.swap(true, Ordering::Relaxed);
-        if compared == Compared::Fingerprint {
-            ask.fields = Fields::default();
-        }
         let Answer { reply, witness } = self.calls.ask(Ask::Claim(ask)).await?;
         match reply {
             Reply::Granted(granted) => Ok(Decision::Run((granted, witness))),

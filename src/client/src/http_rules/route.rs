@@ -6,17 +6,19 @@ use super::fingerprint::{self, Identity, Members, Rules};
 use super::first_sent_from::{self, FirstSentFrom};
 use super::headers::{self, Kept};
 use super::key_from::KeyFrom;
-use super::outcome::{self, Outcome, Outcomes, Seen};
+use super::outcome::{self, Outcome};
 use super::places::Place;
 use super::problem::Problem;
+use super::signature::Secret;
 use super::webhook::{self, OnFailure, Webhook};
 use super::{grpc, is_event_stream};
 use crate::error::Error;
 use crate::execute::{Ending, Stored, stored};
 use bytes::Bytes;
-use hapax_core::{Key, LogTime, Metadata, OutcomeClass, Payload, Witness};
+use hapax_core::{Dated, ErrorCode, Key, LogTime, Metadata, OutcomeClass, Payload, Witness};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, Response, StatusCode};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// How long a key is kept after the last moment at which its sender can resend it.
@@ -30,12 +32,15 @@ pub struct Route {
     pub(crate) key_required: bool,
     pub(crate) first_sent_from: Option<FirstSentFrom>,
     pub(crate) webhook: Option<(Webhook, OnFailure)>,
+    /// With it, a webhook's signature is checked here.
+    secret: Option<Secret>,
     /// Whether a webhook takes an id at another path for the same event.
     pub(crate) any_path: bool,
     /// Whether a webhook's replay has the body of the first response.
     pub(crate) keep_body: bool,
     pub(crate) rules: Rules,
-    pub(crate) outcomes: Outcomes,
+    /// The configured outcomes.
+    pub(crate) outcomes: BTreeMap<StatusCode, Outcome>,
     pub(crate) kept: Kept,
 }
 
@@ -51,10 +56,6 @@ pub(crate) struct Answered<'a> {
     pub(crate) whole: Option<(&'a Bytes, Option<&'a HeaderMap>)>,
     /// Whether the request was gRPC-Web.
     pub(crate) is_grpc: bool,
-    /// The time from the call to the status.
-    pub(crate) to_status: Duration,
-    /// The time from the call to the end of the body.
-    pub(crate) to_end: Duration,
 }
 
 /// What a response means for its claim.
@@ -64,8 +65,6 @@ pub(crate) struct Judged {
     pub(crate) ending: Ending<Stored>,
     /// The redirect to store before the key is released.
     pub(crate) redirect: Option<Metadata>,
-    /// The status, if nothing else says that the key may be released.
-    pub(crate) released_by: Option<StatusCode>,
 }
 
 impl Default for Route {
@@ -75,10 +74,11 @@ impl Default for Route {
             key_required: true,
             first_sent_from: None,
             webhook: None,
+            secret: None,
             any_path: false,
             keep_body: false,
             rules: Rules { members: Members::All, headers: Vec::new() },
-            outcomes: Outcomes::default(),
+            outcomes: BTreeMap::new(),
             kept: Kept::default(),
         }
     }
@@ -101,16 +101,24 @@ impl Route {
         self.key_from().header_names()
     }
 
-    /// The default rules, with the option `strict`.
-    #[must_use]
-    pub fn with_strict(strict: Option<bool>) -> Self {
-        Self { outcomes: Outcomes { strict, ..Outcomes::default() }, ..Self::default() }
+    /// The same rules, which admit only deliveries that their sender has signed with this secret.
+    ///
+    /// # Errors
+    /// A phrase that follows the option's name. It contains nothing of the secret.
+    pub fn with_secret(self, text: &str) -> Result<Self, &'static str> {
+        let (sender, _) = self.webhook.ok_or("applies only to a webhook")?;
+        Ok(Self { secret: Some(Secret::new(sender, text)?), ..self })
     }
 
-    /// Whether `strict` is set to true.
-    #[must_use]
-    pub fn is_strict(&self) -> bool {
-        self.outcomes.strict == Some(true)
+    /// Checks the signature of a request, if the route has a secret.
+    ///
+    /// # Errors
+    /// The refusal for the sender.
+    pub fn verify(&self, request: &Parts, body: &[u8], now_ms: u64) -> Result<(), Problem> {
+        match &self.secret {
+            Some(secret) if !secret.has_signed(request, body, now_ms) => Err(Problem::unverified()),
+            _ => Ok(()),
+        }
     }
 
     /// The key of a request; `None` if it has none and needs none.
@@ -150,6 +158,11 @@ impl Route {
         })
     }
 
+    /// The time that an event has in its body.
+    pub(crate) fn dated(&self, body: &[u8]) -> Option<Dated> {
+        self.webhook?.0.dated(body)
+    }
+
     /// Whether the header with that time would be part of the fingerprint.
     pub(crate) fn compares_first_sent(&self) -> bool {
         self.first_sent_from.as_ref().is_some_and(|source| source.reads_any(&self.rules.headers))
@@ -157,10 +170,20 @@ impl Route {
 
     /// The refusal of a request whose claim failed.
     pub(crate) fn not_claimed(&self, error: &Error) -> Problem {
-        match first_sent_from::is_required_by(error) {
-            true => first_sent_from::missing(self.first_sent_from.as_ref()),
-            false => Problem::not_claimed(error),
+        self.fault_of_request(error).unwrap_or_else(|| Problem::not_claimed(error))
+    }
+
+    /// The refusal of a request whose claim failed for what its client has sent.
+    pub(crate) fn fault_of_request(&self, error: &Error) -> Option<Problem> {
+        if first_sent_from::is_required_by(error) {
+            let problem = first_sent_from::missing(self.first_sent_from.as_ref());
+            return Some(problem.for_key(super::KeyPresence::Present));
         }
+        (error.code() == ErrorCode::Invalid && error.field() == Some("key")).then(|| {
+            let why =
+                "has a part that stands for a missing id, such as undefined or None: send the id itself";
+            Problem::invalid("key", why).for_key(super::KeyPresence::Invalid)
+        })
     }
 
     /// Identifies a request that has a key.
@@ -194,7 +217,8 @@ impl Route {
     }
 
     /// Whether a request that may have had its effect runs again. Its claim then gets no mark.
-    pub(crate) fn retries_failures(&self) -> bool {
+    #[must_use]
+    pub fn retries_failures(&self) -> bool {
         matches!(self.webhook, Some((_, OnFailure::Retry)))
     }
 
@@ -203,28 +227,24 @@ impl Route {
         if self.retries_failures() { Ending::TryAgain(why.into()) } else { Ending::Unknown(why.into()) }
     }
 
+    /// The outcome that the service has stated, or that is configured for the status.
+    fn stated(&self, answered: &Answered<'_>) -> Option<Outcome> {
+        let stated = answered.stated.or_else(|| self.outcomes.get(&answered.status).copied());
+        stated.filter(|outcome| self.webhook.is_none() || webhook::may_have(answered.status, *outcome))
+    }
+
     pub(crate) fn judge(&self, answered: &Answered<'_>) -> Judged {
-        let Answered { status, headers, whole, .. } = *answered;
-        let stated = answered.stated.or_else(|| self.outcomes.of(status));
-        let stated = stated.filter(|outcome| self.webhook.is_none() || webhook::may_have(status, *outcome));
+        let Answered { status, headers, whole, has_begun, .. } = *answered;
+        let stated = self.stated(answered);
         let frames = whole.map(|(body, trailers)| (&body[..], trailers));
         let grpc = grpc::status_of(headers, frames, answered.is_grpc).filter(|_| self.webhook.is_none());
-
-        // The status of gRPC may come long after the headers.
-        let took = if grpc.is_some() { answered.to_end } else { answered.to_status };
-        let inferred = match self.webhook {
+        let outcome = stated.unwrap_or_else(|| match self.webhook {
             Some(_) => webhook::outcome_of(status),
-            None => self.outcomes.infer(&Seen { status, headers, grpc, took }),
-        };
-
-        // A key is released only on proof that nothing happened. Once the work has begun, a status is none.
-        let is_too_late = answered.has_begun && inferred == Outcome::Release;
-        let outcome = stated.unwrap_or(if is_too_late { Outcome::InDoubt } else { inferred });
-        let released_by = (stated.is_none() && outcome == Outcome::Release).then_some(status);
+            None => outcome::infer(status, headers, grpc, has_begun),
+        });
 
         // A stated release asks for the service to be called again, for example after a redirect to a login page.
-        let is_redirect =
-            self.webhook.is_none() && released_by.is_some_and(|it| matches!(it.as_u16(), 307 | 308));
+        let is_redirect = stated.is_none() && outcome == Outcome::Release && status.is_redirection();
         let redirect = is_redirect.then(|| headers::of_redirect(status, headers, &self.kept));
 
         let why = || match grpc.filter(|_| status == StatusCode::OK).map(|status| status.code) {
@@ -232,12 +252,12 @@ impl Route {
             Some(None) => "answered without grpc-status".to_owned(),
             None => format!("answered with {}", status.as_u16()),
         };
-        let remedy = match (stated, is_too_late) {
-            (None, true) => " after the work had begun",
-            (None, false) if self.is_strict() && self.webhook.is_none() => {
+        let remedy = match stated {
+            Some(_) => "",
+            None if has_begun => " after the work had begun",
+            None => {
                 "; if that proves that nothing was done, send the header `Hapax-Outcome: release` or set `outcomes`"
             }
-            _ => "",
         };
         let stored = || self.stored(answered, grpc.is_some());
         let ending = match outcome {
@@ -245,9 +265,11 @@ impl Route {
             Outcome::Rejected => Ending::Rejected(stored()),
             Outcome::Error => Ending::Error(stored()),
             Outcome::Release => Ending::TryAgain(why()),
-            Outcome::InDoubt => self.failure(why() + remedy),
+            // A sender that has got a 2xx delivers no more, so only an operator can finish the event.
+            Outcome::InDoubt if status.is_success() => Ending::Unknown(why() + remedy),
+            Outcome::InDoubt => self.failure(why() + if self.retries_failures() { "" } else { remedy }),
         };
-        Judged { outcome, ending, redirect, released_by }
+        Judged { outcome, ending, redirect }
     }
 
     fn stored(&self, answered: &Answered<'_>, has_grpc_status: bool) -> Stored {
@@ -264,8 +286,7 @@ impl Route {
         Stored { result, metadata: headers::metadata(status, headers, trailers, &self.kept) }
     }
 
-    /// The outcome that resolves a key in doubt with this response. A status that would release a claim without `strict`
-    /// decides nothing here: it may be that of a lookup that failed.
+    /// The outcome that resolves a key in doubt with this response.
     pub(crate) fn recovered(
         &self,
         response: Response<Option<Bytes>>,
@@ -278,14 +299,11 @@ impl Route {
             whole: body.as_ref().map(|body| (body, None)),
             has_begun: false,
             is_grpc: false,
-            to_status: Duration::MAX,
-            to_end: Duration::MAX,
         };
-        let mut lax = self.clone();
-        lax.outcomes.strict = Some(false);
-        match lax.judge(&answered).ending {
+        let is_final = self.stated(&answered).is_some() || !outcome::may_be_of_lookup(parts.status);
+        match self.judge(&answered).ending {
             Ending::Success(it) => Ok(stored().outcome(OutcomeClass::Success, &it)),
-            Ending::Rejected(it) => Ok(stored().outcome(OutcomeClass::Rejected, &it)),
+            Ending::Rejected(it) if is_final => Ok(stored().outcome(OutcomeClass::Rejected, &it)),
             _ => Err("is neither a success nor a final refusal"),
         }
     }

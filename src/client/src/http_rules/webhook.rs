@@ -2,6 +2,7 @@
 
 use super::key_from::KeyFrom;
 use super::outcome::Outcome;
+use hapax_core::{Dated, LogTime};
 use http::{HeaderName, StatusCode};
 use std::time::Duration;
 
@@ -29,13 +30,14 @@ pub enum Webhook {
     Svix,
 }
 
-/// What follows a delivery that ends in 408, a 5xx, a timeout or a crash.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// What follows a delivery that ends in a status from 300, a timeout or a crash.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OnFailure {
     /// The next delivery runs. That is at least once: the handler stores the id in its own transaction.
     Retry,
-    /// The key is in doubt. The handler must check the signature before anything can fail.
+    /// The key is in doubt, and no delivery runs until it is resolved.
+    #[default]
     InDoubt,
 }
 
@@ -66,6 +68,17 @@ impl Webhook {
         }
     }
 
+    /// When an event happened, if its signed body says so. The time of a signature does not: each delivery renews it.
+    pub(crate) fn dated(self, body: &[u8]) -> Option<Dated> {
+        let event: serde_json::Value = (self == Self::Stripe).then(|| serde_json::from_slice(body))?.ok()?;
+        let time = match event.get("created")? {
+            // Events of Stripe's API v2 have RFC 3339.
+            serde_json::Value::String(text) => crate::first_sent::parse(text, u64::MAX / 2).ok()?,
+            seconds => LogTime(seconds.as_u64()?.checked_mul(1000)?),
+        };
+        Some(Dated::Created(time))
+    }
+
     /// How long after an event its sender can resend it, if that is longer than the default policy remembers a key.
     pub(crate) fn resend_span(self) -> Option<Duration> {
         (self == Self::Stripe).then_some(STRIPE_RESEND_MAX)
@@ -82,16 +95,28 @@ impl OnFailure {
     }
 }
 
-/// The outcome of a delivery. Refusals are not remembered, or a forged delivery could use up an id.
+/// The outcome of a delivery, before `on_failure` applies. A refusal is no answer to an event: its sender goes on.
 pub(crate) fn outcome_of(status: StatusCode) -> Outcome {
-    match status.as_u16() {
-        200..=299 => Outcome::Success,
-        300..=407 | 409..=499 => Outcome::Release,
-        _ => Outcome::InDoubt,
-    }
+    if status.is_success() { Outcome::Success } else { Outcome::InDoubt }
 }
 
 /// Whether a delivery with this status may be given this outcome: only a 2xx is remembered.
 pub(crate) fn may_have(status: StatusCode, outcome: Outcome) -> bool {
     status.is_success() || matches!(outcome, Outcome::Release | Outcome::InDoubt)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_event_of_stripe_is_dated_by_its_body() {
+        let created = Some(Dated::Created(LogTime(1_645_557_742_000)));
+        assert_eq!(Webhook::Stripe.dated(br#"{"created": 1645557742, "data": {"created": 1}}"#), created);
+        assert_eq!(Webhook::Stripe.dated(br#"{"created": "2022-02-22T19:22:22.000Z"}"#), created);
+        assert_eq!(Webhook::GitHub.dated(br#"{"created": 1645557742}"#), None);
+        for body in ["", "{}", r#"{"created": true}"#, r#"{"created": -1}"#, r#"{"created": "soon"}"#] {
+            assert_eq!(Webhook::Stripe.dated(body.as_bytes()), None, "{body}");
+        }
+    }
 }

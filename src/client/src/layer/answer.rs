@@ -17,8 +17,6 @@ use http::{Response, StatusCode};
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Call<'a> {
     pub(super) execution: &'a Execution,
-    /// When the service was called.
-    pub(super) begun: Instant,
     /// A response still incomplete at this time is a stream, and its client must not wait for its end.
     pub(super) until: Instant,
     /// Whether the request was gRPC-Web.
@@ -31,7 +29,6 @@ pub(super) struct Read {
     pub(super) ending: Ending<Stored>,
     /// The redirect to store before the key is released.
     pub(super) redirect: Option<Metadata>,
-    pub(super) released_by: Option<StatusCode>,
     /// The rest of a response whose `ending` holds only if it ends well.
     pub(super) stream: Option<Stream>,
 }
@@ -39,23 +36,15 @@ pub(super) struct Read {
 /// Reads a response as far as it will be stored. `share` has room for a whole response.
 pub(super) async fn read(answer: Response<Body>, settings: &Settings, share: Share, call: Call<'_>) -> Read {
     let (mut parts, body) = answer.into_parts();
-    let elapsed = || settings.client.env().now().saturating_duration_since(call.begun);
-    let to_status = elapsed();
     let stated = outcome::take_stated(&mut parts.headers);
-    // A webhook's 4xx releases for the sake of forged deliveries, and this is none.
-    let is_signed = settings.is_signed_webhook() && settings.route.is_strict();
     let judge = |whole: Option<(&Bytes, Option<&_>)>| {
-        let (status, headers, is_grpc, to_end) = (parts.status, &parts.headers, call.is_grpc, elapsed());
-        let has_begun = call.execution.has_begun() || (is_signed && status.is_client_error());
         settings.route.judge(&Answered {
-            status,
-            headers,
+            status: parts.status,
+            headers: &parts.headers,
             stated,
-            has_begun,
+            has_begun: call.execution.has_begun(),
             whole,
-            is_grpc,
-            to_status,
-            to_end,
+            is_grpc: call.is_grpc,
         })
     };
 
@@ -65,7 +54,7 @@ pub(super) async fn read(answer: Response<Body>, settings: &Settings, share: Sha
         false => read_answer(body, call.until).await,
     };
     let is_long = matches!(read, Ok(AnswerBody::Long(..)));
-    let (Judged { ending, redirect, released_by, .. }, mut body) = match read {
+    let (Judged { ending, redirect, .. }, mut body) = match read {
         Ok(AnswerBody::Whole(bytes, trailers)) => {
             let bytes = share.bind(bytes);
             (judge(Some((&bytes, trailers.as_ref()))), Body::whole(bytes, trailers))
@@ -89,7 +78,7 @@ pub(super) async fn read(answer: Response<Body>, settings: &Settings, share: Sha
     if is_completion {
         parts.extensions.remove::<Document>();
     }
-    Read { answer: Response::from_parts(parts, body), ending, redirect, released_by, stream }
+    Read { answer: Response::from_parts(parts, body), ending, redirect, stream }
 }
 
 /// Part of the response is missing, so there is nothing to replay. Only if the service did nothing may the request run
@@ -102,5 +91,5 @@ fn broken_off(outcome: Outcome, route: &Route) -> Read {
         Outcome::Release => (problem, Ending::TryAgain(why.to_owned())),
         _ => (problem.indefinite(), route.failure(why)),
     };
-    Read { answer: problem.into_response(), ending, redirect: None, released_by: None, stream: None }
+    Read { answer: problem.into_response(), ending, redirect: None, stream: None }
 }

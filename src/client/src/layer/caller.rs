@@ -1,8 +1,10 @@
 //! Functions that identify the caller of a request. Each returns the caller's tenant, below a tenant of the service,
 //! for use in [`IdempotencyLayer::caller`](super::IdempotencyLayer::caller).
 //!
-//! The same key from two callers means two requests; one caller's response never reaches the other.
+//! The same key from two callers means two requests; one caller's response never reaches the other. So a caller must be
+//! the same in every try: these functions refuse a JWT that expires, and credentials that sign each request.
 
+use super::stable_caller;
 use crate::digest::sha256;
 use hapax_core::{Invalid, Tenant};
 use http::HeaderMap;
@@ -15,7 +17,7 @@ use std::fmt::Write as _;
 /// For services behind an authenticating proxy that sets this header and removes it from external requests.
 ///
 /// # Errors
-/// [`Invalid`] if the header is missing, empty or repeated.
+/// [`Invalid`] if the header is missing, empty or repeated, or changes between tries.
 pub fn header(request: &Parts, tenant: &str, name: &str) -> Result<Tenant, Invalid> {
     let value = only_line(&request.headers, name)?;
     if value.trim_ascii().is_empty() {
@@ -29,11 +31,10 @@ pub fn header(request: &Parts, tenant: &str, name: &str) -> Result<Tenant, Inval
     }
 }
 
-/// A hash of the header `Authorization`, as `tenant/HASH`. Only for constant API keys: a caller that renews its token
-/// between two attempts counts as a new caller, **and its request runs twice**.
+/// A hash of the header `Authorization`, as `tenant/HASH`. For constant API keys.
 ///
 /// # Errors
-/// [`Invalid`] if the header is missing, repeated or has no credentials.
+/// [`Invalid`] if the header is missing or repeated, has no credentials, or changes between tries.
 pub fn authorization(request: &Parts, tenant: &str) -> Result<Tenant, Invalid> {
     let line = only_line(&request.headers, AUTHORIZATION.as_str())?;
     let is_bare = |scheme: &&[u8]| line.trim_ascii().eq_ignore_ascii_case(scheme);
@@ -57,7 +58,7 @@ pub fn authorization(request: &Parts, tenant: &str) -> Result<Tenant, Invalid> {
 /// ```
 ///
 /// # Errors
-/// [`Invalid`] if one of the headers is repeated.
+/// [`Invalid`] if one of the headers is repeated, or changes between tries.
 pub fn with_headers(
     request: &Parts,
     tenant: &str,
@@ -102,7 +103,7 @@ pub fn one(tenant: &str) -> Result<Tenant, Invalid> {
 fn only_line<'a>(headers: &'a HeaderMap, name: &str) -> Result<&'a [u8], Invalid> {
     let mut lines = headers.get_all(name).iter();
     match (lines.next(), lines.next()) {
-        (Some(line), None) => Ok(line.as_bytes()),
+        (Some(line), None) => stable_caller::check(name, line.as_bytes()).map(|()| line.as_bytes()),
         (None, _) => Err(Invalid::new("caller", "is unknown: its header is missing")),
         _ => Err(Invalid::new("caller", "is unknown: its header appears more than once")),
     }
@@ -159,6 +160,29 @@ mod tests {
         let tenants: std::collections::HashSet<_> = callers.map(|it| tenant(it).expect("a tenant")).into();
         assert_eq!(tenants.len(), callers.len());
         assert!(tenant(&[one, ("x-account", "1"), ("x-account", "2")]).is_err());
+    }
+
+    #[test]
+    fn a_caller_that_changes_between_tries_is_refused() {
+        // {"exp":1}, and {"sub":1}
+        let expiring = "e30.eyJleHAiOjF9.c2ln";
+        let lasting = "e30.eyJzdWIiOjF9.c2ln";
+        let by_credentials = |value: &str| authorization(&request(&[("authorization", value)]), "acme");
+        assert!(by_credentials(&format!("Bearer {lasting}")).is_ok());
+        for value in [
+            &format!("Bearer {expiring}"),
+            "AWS4-HMAC-SHA256 Credential=a/20220222, Signature=1",
+            "Digest username=\"a\", nc=00000002",
+            "OAuth oauth_token=\"a\", oauth_nonce=\"1\"",
+        ] {
+            assert!(by_credentials(value).expect_err(value).why.contains("by an id"));
+        }
+
+        let by_header = |value: &str| header(&request(&[("x-merchant", value)]), "acme", "x-merchant");
+        assert!(by_header("Hawk Tools Ltd.").is_ok() && by_header("eu.shop.example").is_ok());
+        assert!(by_header(&format!("a=1; session={expiring}")).is_err());
+        let narrowed = request(&[("x-account", expiring)]);
+        assert!(with_headers(&narrowed, "acme", one("acme").expect("a tenant"), &["x-account"]).is_err());
     }
 
     #[test]

@@ -6,16 +6,19 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::execute::{Acquired, Doubt, Ending, Execute, Finding, OwnClaim, resolve, stored};
 use crate::fingerprint::Print;
-use crate::http_rules::decide::{Claimant, Compared, Deciding, Decision};
+use crate::http_rules::Problem;
+use crate::http_rules::decide::{Claimant, Deciding, Decision};
 use crate::http_rules::redirect::Redirect;
 use crate::reply::ClaimReply;
+use axum::extract::MatchedPath;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use hapax_core::{Address, LogTime, Reply, Trace, TraceParent};
-use http::{Request, Response};
+use http::request::Parts;
+use http::{Request, Response, StatusCode};
 use std::convert::Infallible;
 use std::future::ready;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// The timeout of one call to the cluster.
@@ -30,6 +33,28 @@ type Found = Result<Finding<Response<Bytes>>, BoxError>;
 pub(super) struct Recovery {
     pub(super) after: Duration,
     pub(super) lookup: Arc<dyn Fn(Request<Bytes>, Doubt) -> BoxFuture<'static, Found> + Send + Sync>,
+    /// The pattern of the first route of axum that a request has matched. The clones of a layer share it.
+    pub(super) pattern: Arc<OnceLock<String>>,
+}
+
+impl Recovery {
+    /// Refuses a request of a second route: a lookup that was written for one would answer for the other.
+    pub(super) fn check_route(&self, request: &Parts) -> Result<(), Problem> {
+        let Some(matched) = request.extensions.get::<MatchedPath>() else { return Ok(()) };
+        let first = self.pattern.get_or_init(|| matched.as_str().to_owned());
+        if first == matched.as_str() {
+            return Ok(());
+        }
+
+        tracing::error!(
+            first,
+            second = matched.as_str(),
+            "refused a request, because one `recover` covers two routes: give each route a layer with an operation and a \
+             `recover` of its own"
+        );
+        let title = "the service has one `recover` for two routes: each needs its own";
+        Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "invalid", title))
+    }
 }
 
 /// What a request claims.
@@ -38,6 +63,8 @@ pub(super) struct Claim {
     pub(super) print: Print,
     pub(super) trace: Option<TraceParent>,
     pub(super) redirect: Redirect,
+    /// Whether `recover` was written for the request's method.
+    pub(super) is_recoverable: bool,
 }
 
 impl Claim {
@@ -62,7 +89,8 @@ impl Claim {
             tracing::warn!(operation = address.operation(), "{warning}");
         }
 
-        let Some(Recovery { after, lookup }) = &settings.recovery else { return Ok(first) };
+        let recovery = settings.recovery.as_ref().filter(|_| self.is_recoverable);
+        let Some(Recovery { after, lookup, .. }) = recovery else { return Ok(first) };
         let Decision::Answer(Reply::InDoubt(reply), witness) = &first else { return Ok(first) };
         let doubt = Doubt::of_reply(address, reply);
         if !doubt.is_due(*after, *witness) {
@@ -90,10 +118,9 @@ struct Local<'a> {
 }
 
 impl Local<'_> {
-    fn execute(&self, compared: Compared) -> Execute {
+    fn execute(&self) -> Execute {
         let Claim { address, print, trace, .. } = self.claim;
-        let print = if compared == Compared::All { print.clone() } else { print.fingerprint.into() };
-        let mut execute = self.client.execute(address.clone(), print).lease(LEASE_TIMEOUT);
+        let mut execute = self.client.execute(address.clone(), print.clone()).lease(LEASE_TIMEOUT);
 
         if self.settings.route.retries_failures() {
             execute = execute.manual_mark();
@@ -120,13 +147,13 @@ impl Claimant for Local<'_> {
 
     /// Claims without a wait first, to detect an unavailable cluster within [`CALL_TIMEOUT`]; waits only for a request
     /// that is known to run.
-    async fn claim(&self, compared: Compared) -> Result<Decision<Self::Grant>, Error> {
+    async fn claim(&self) -> Result<Decision<Self::Grant>, Error> {
         let wait = self.settings.wait;
-        let first = self.execute(compared).runs_in_outage(self.settings.pass_when_unavailable);
+        let first = self.execute().runs_in_outage(self.settings.pass_when_unavailable);
         let acquired = match first.wait(Duration::ZERO).acquire().await? {
             Acquired::Not(running) if matches!(running.reply, ClaimReply::InFlight(_)) && !wait.is_zero() => {
                 // Even if the cluster stops answering now, this request must not run.
-                self.execute(compared).wait(wait).acquire().await.unwrap_or(Acquired::Not(running))
+                self.execute().wait(wait).acquire().await.unwrap_or(Acquired::Not(running))
             }
             acquired => acquired,
         };

@@ -8,16 +8,15 @@
 //! # async fn charge() {}
 //! fn service(client: Client) -> Router {
 //!     let once = IdempotencyLayer::new(client, "payments.charge")
-//!         .strict(true)
 //!         .caller(|request| caller::header(request, "acme", "x-merchant"));
 //!     Router::new().route("/charges", post(charge)).route_layer(once)
 //! }
 //! ```
 //!
 //! **Protected requests**: every POST and PATCH ([`IdempotencyLayer::methods`] selects others), as sent or as
-//! [overridden](method_overrides), except gRPC over HTTP/2. With [`IdempotencyLayer::strict`], so is a PUT or
-//! DELETE that brings a key. Other requests pass through unchanged. The key is 1 to 255
-//! bytes, bare or quoted; a request without one is refused, unless [`IdempotencyLayer::optional_key`] is set.
+//! [overridden](method_overrides), and any other unsafe request that brings a key. gRPC over HTTP/2 cannot be protected: it
+//! is refused if it has a key. Other requests pass through unchanged. The key is 1 to 255 bytes, bare or quoted; a POST or
+//! PATCH without one is refused, unless [`IdempotencyLayer::optional_key`] is set.
 //! [`IdempotencyLayer::key_from`] and [`IdempotencyLayer::webhook`] take it from other places.
 //!
 //! **Steps**: read the body (1 MiB by default); claim the key, [waiting](IdempotencyLayer::wait) while another request runs; set the
@@ -25,12 +24,13 @@
 //! complete or release the claim; and only then send the first byte to the client. So a retry gets exactly what the
 //! client saw.
 //!
-//! **The response to a retry** depends on the status of the first response. With [`strict`](IdempotencyLayer::strict):
+//! **The response to a retry** depends on the status of the first response. A key is released only on proof that
+//! nothing happened:
 //!
 //! | status | a retry |
 //! |---|---|
 //! | 2xx, 3xx, 4xx | gets the same response, with `Idempotent-Replayed: true` |
-//! | 401, 403, 405, 407, 411, 413–415, 421, 425, 426, 428, 431 | runs the service again, unless that had set a mark or a checkpoint |
+//! | 401 with `WWW-Authenticate` | runs the service again, unless that had set a mark or a checkpoint, or made a claim |
 //! | 307, 308 | gets the same redirect; the request that follows it runs |
 //! | 408, 429, 5xx, an error of the service, an incomplete response | gets 409 `in_doubt` until the key is resolved |
 //!
@@ -63,8 +63,8 @@ mod refusal;
 mod report;
 mod run;
 mod service;
+mod stable_caller;
 mod stream;
-mod warnings;
 
 pub use crate::http_rules::explain::{PROBLEMS_PATH, explain};
 pub use crate::http_rules::first_sent_from::FirstSentFrom;
@@ -80,17 +80,10 @@ pub use refusal::reformat;
 pub use report::{Handled, Report};
 pub use service::Idempotency;
 
-/// The steps for a handler in another process, under the names that 0.2.0 gave them.
-#[doc(hidden)]
-pub mod remote {
-    pub use crate::http_rules::remote::{Context, Handled, Keyed, Step};
-    pub use crate::http_rules::{Calls, DEFAULT_OPERATION, Faults, Options, Route};
-}
-
 use crate::client::Client;
 use crate::execute::{Doubt, Finding};
 use crate::http_rules::fingerprint::Members;
-use crate::http_rules::{REQUEST_BYTES, Route, SeenPlaces};
+use crate::http_rules::{DEFAULT_OPERATION, REQUEST_BYTES, Route, SeenPlaces, guessing_options};
 use bytes::Bytes;
 use claim::Recovery;
 use hapax_core::{Invalid, Operation, Tenant};
@@ -143,6 +136,9 @@ struct Settings {
     route: Route,
     places: Arc<SeenPlaces>,
     verify: Option<Verify>,
+    /// As it was given. [`Settings::checked`] hands it to the route.
+    secret: Option<String>,
+    is_verified_by_proxy: bool,
     refusal: Option<Refusal>,
     wait: Duration,
     recovery: Option<Recovery>,
@@ -170,6 +166,8 @@ impl IdempotencyLayer<NoCaller> {
             route: Route::default(),
             places: Arc::default(),
             verify: None,
+            secret: None,
+            is_verified_by_proxy: false,
             refusal: None,
             wait: Duration::from_secs(10),
             recovery: None,
@@ -206,13 +204,13 @@ impl<C> IdempotencyLayer<C> {
         self
     }
 
-    /// With `true`, a key is released only on proof that nothing happened; the [module](self) has the table. **Set it.**
+    /// Does nothing: a key is always released only on proof that nothing happened.
     ///
-    /// With `false`, 404, 409 and 429 release the key too, as does a 408 or 503 within [`shed_within`](Self::shed_within); a
-    /// 5xx but 502 to 504 is replayed for 5 minutes; and a stream that its client cancels counts as done. A layer that does
-    /// not choose behaves like that, and logs a warning.
-    pub fn strict(mut self, is_strict: bool) -> Self {
-        self.settings.route.outcomes.strict = Some(is_strict);
+    /// # Panics
+    /// With `false`.
+    pub fn strict(self, is_strict: bool) -> Self {
+        let faults = guessing_options(Some(is_strict), None);
+        assert!(faults.is_empty(), "{} {}", faults[0].0, faults[0].1);
         self
     }
 
@@ -239,12 +237,20 @@ impl<C> IdempotencyLayer<C> {
         self
     }
 
+    /// Checks the signature of each delivery as the sender of the [`webhook`](Self::webhook) makes it; one that fails gets 400.
+    pub fn secret(mut self, secret: impl Into<String>) -> Self {
+        self.settings.secret = Some(secret.into());
+        self
+    }
+
+    /// Declares that a proxy or an outer layer lets only signed deliveries reach the [`webhook`](Self::webhook).
+    pub fn verified_by_proxy(mut self) -> Self {
+        self.settings.is_verified_by_proxy = true;
+        self
+    }
+
     /// Replays a webhook's response with its body, for senders that act on it, such as Twilio.
-    ///
-    /// # Panics
-    /// Unless [`verify`](Self::verify) was called before: anyone who knows an id could read the response.
     pub fn keep_body(mut self) -> Self {
-        assert!(self.settings.verify.is_some(), "keep_body needs verify before it");
         self.settings.route.keep_body = true;
         self
     }
@@ -255,7 +261,8 @@ impl<C> IdempotencyLayer<C> {
         self
     }
 
-    /// Protects requests with these methods, instead of POST and PATCH.
+    /// Requires a key with these methods, instead of POST and PATCH. Other unsafe methods are protected if they bring one. A
+    /// key in the path or the body does not count for them: they take `Idempotency-Key`, under the operation `http`.
     pub fn methods(mut self, methods: impl IntoIterator<Item = Method>) -> Self {
         self.settings.methods = Some(methods.into_iter().collect());
         self
@@ -285,10 +292,11 @@ impl<C> IdempotencyLayer<C> {
     }
 
     /// Handles each event of a webhook once. The key is the event's id, and deliveries are not compared. Only a 2xx is
-    /// remembered, and replayed without its body; a 3xx or 4xx but 408 releases the key.
+    /// remembered, and replayed without its body; any other end follows `on_failure`.
     ///
-    /// Give each endpoint an operation of its own. An id that arrives at a second path is logged; with
-    /// [`strict`](Self::strict) it is refused, and without it acknowledged but not handled.
+    /// Give each endpoint an operation of its own: an id that arrives at a second path gets 422. Adding the layer to a service
+    /// panics unless it also has [`secret`](Self::secret), [`verify`](Self::verify) or
+    /// [`verified_by_proxy`](Self::verified_by_proxy).
     pub fn webhook(mut self, sender: Webhook, on_failure: OnFailure) -> Self {
         self.settings.route.webhook = Some((sender, on_failure));
         self
@@ -297,6 +305,9 @@ impl<C> IdempotencyLayer<C> {
     /// Calls `lookup` with a request whose key has been in doubt for `after`, as
     /// [`Execute::recover`](crate::Execute::recover) does. A response that it finds is judged like one of the service;
     /// unless that makes it a success or a final refusal, the key stays in doubt.
+    ///
+    /// It serves one route, and the [`methods`](Self::methods) that need a key. Requests of a second route of axum are refused.
+    /// Adding the layer to a service panics if its operation is `http`.
     pub fn recover<F>(
         mut self,
         after: Duration,
@@ -308,6 +319,7 @@ impl<C> IdempotencyLayer<C> {
         self.settings.recovery = Some(Recovery {
             after,
             lookup: Arc::new(move |request, doubt| Box::pin(lookup(request, doubt))),
+            pattern: Arc::default(),
         });
         self
     }
@@ -343,17 +355,9 @@ impl<C> IdempotencyLayer<C> {
         self
     }
 
-    /// Without [`strict`](Self::strict): how soon a 503 or 408 must come to release its key, 500 ms by default: that is how load is shed. A later one may
-    /// come from a timer while the handler continues, and leaves the key in doubt. **Set it to zero if the service has
-    /// a shorter timeout.**
-    pub fn shed_within(mut self, span: Duration) -> Self {
-        self.settings.route.outcomes.shed_within = span;
-        self
-    }
-
     /// Sets the outcome of responses with this status, unless they have the header `Hapax-Outcome`.
     pub fn outcome(mut self, status: StatusCode, outcome: Outcome) -> Self {
-        self.settings.route.outcomes.by_status.insert(status, outcome);
+        self.settings.route.outcomes.insert(status, outcome);
         self
     }
 
@@ -431,8 +435,41 @@ fn checked(operation: &str) -> Operation {
 }
 
 impl Settings {
-    fn is_signed_webhook(&self) -> bool {
-        self.route.webhook.is_some() && self.verify.is_some()
+    /// The settings of a service.
+    ///
+    /// # Panics
+    /// If they are not safe together.
+    fn checked(mut self) -> Self {
+        let is_verified = self.checks_signatures() || self.is_verified_by_proxy;
+        assert!(
+            self.route.webhook.is_none() || is_verified,
+            "anyone could forge a delivery to this webhook: call `secret` with the sender's secret, `verify`, or \
+             `verified_by_proxy`"
+        );
+        assert!(
+            self.recovery.is_none() || self.operation.as_str() != DEFAULT_OPERATION,
+            "`recover` would judge every route: put it on one route, with an operation of its own"
+        );
+
+        if let Some(secret) = &self.secret {
+            self.route = self.route.with_secret(secret).expect("the option `secret`");
+        }
+        self
+    }
+
+    fn checks_signatures(&self) -> bool {
+        self.verify.is_some() || self.secret.is_some()
+    }
+
+    /// The settings for the methods that `methods` leaves out, if the route's key is not theirs: one in the path or the body
+    /// names an object, which they may change many times.
+    fn for_other_methods(&self) -> Option<Self> {
+        (self.methods.is_some() && self.route.key_header().is_none()).then(|| Self {
+            operation: checked(DEFAULT_OPERATION),
+            route: Route::default(),
+            recovery: None,
+            ..self.clone()
+        })
     }
 }
 
@@ -446,8 +483,7 @@ impl<S> tower_layer::Layer<S> for IdempotencyLayer {
     type Service = Idempotency<S>;
 
     fn layer(&self, inner: S) -> Idempotency<S> {
-        warnings::log(&self.settings);
-        Idempotency::new(inner, self.settings.clone(), self.caller.0.clone())
+        Idempotency::new(inner, self.settings.clone().checked(), self.caller.0.clone())
     }
 }
 

@@ -5,7 +5,6 @@ use crate::env::Instant;
 use crate::execute::{Ending, Stored};
 use crate::http_rules::{KeyPresence, Place, Problem};
 use hapax_core::{Payload, Reply};
-use http::StatusCode;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,7 +39,7 @@ pub enum Handled {
     Unprotected,
     /// It had no key and needed none, and ran unprotected.
     WithoutKey,
-    /// It was gRPC, and ran unprotected.
+    /// It was gRPC without a key, and ran unprotected.
     Grpc,
 }
 
@@ -125,8 +124,6 @@ pub struct Report {
     pub fallback: Option<&'static str>,
     /// Whether it had a key; `None` for gRPC, and if it was refused for another reason than its key before any claim.
     pub key: Option<KeyPresence>,
-    /// If its key was released with no other proof than the status of the response: that status.
-    pub released_by: Option<StatusCode>,
     /// An option, such as `only`, that names a member or a header which no request has had yet.
     pub unseen: Option<&'static str>,
 }
@@ -140,7 +137,6 @@ pub(super) struct Reporter {
     would: Option<&'static str>,
     fallback: Option<&'static str>,
     key_fault: Option<KeyPresence>,
-    released_by: Option<StatusCode>,
     unseen: Option<&'static str>,
     first_byte: Option<Instant>,
 }
@@ -155,7 +151,6 @@ impl Reporter {
             would: None,
             fallback: None,
             key_fault: None,
-            released_by: None,
             unseen: None,
             first_byte: None,
         }
@@ -192,10 +187,6 @@ impl Reporter {
         self.first_byte = Some(self.shared.now());
     }
 
-    pub(super) fn released_by(&mut self, status: Option<StatusCode>) {
-        self.released_by = status;
-    }
-
     pub(super) fn unseen(&mut self, places: &[Place]) {
         self.unseen = places.first().map(|place| place.option);
     }
@@ -218,7 +209,7 @@ impl Drop for Reporter {
             Handled::WithoutKey => Some(KeyPresence::Missing),
             _ => Some(KeyPresence::Present),
         };
-        let Self { would, fallback, released_by, unseen, .. } = *self;
-        watch(&Report { handled, added, would, fallback, key, released_by, unseen });
+        let Self { would, fallback, unseen, .. } = *self;
+        watch(&Report { handled, added, would, fallback, key, unseen });
     }
 }

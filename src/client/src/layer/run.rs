@@ -11,6 +11,7 @@ use crate::env;
 use crate::execute::{Ending, Execution, Stored};
 use crate::http_rules::redirect::Redirect;
 use crate::http_rules::{Problem, grpc};
+use hapax_core::caller_hash;
 use http::{HeaderValue, Request, Response, StatusCode};
 use std::future::Future;
 use std::time::Duration;
@@ -70,14 +71,13 @@ where
         // The claim must be completed while the client still waits. If the client has given up, only the record waits.
         let in_time = env::after(begun, settings.answer_within / 10 * 9);
         let until = if env.now() < in_time { in_time } else { env::after(begun, settings.give_up) };
-        Ok(answer::read(answer, settings, share, Call { execution: &execution, begun, until, is_grpc }).await)
+        Ok(answer::read(answer, settings, share, Call { execution: &execution, until, is_grpc }).await)
     };
     let answered = env::by(env::after(begun, settings.give_up), answering).await;
     report.served(env.now().saturating_duration_since(begun));
 
     let (answer, mut ending, stream) = match answered {
-        Some(Ok(Read { mut answer, ending, redirect: metadata, released_by, stream })) => {
-            report.released_by(released_by.filter(|_| !is_shadow));
+        Some(Ok(Read { mut answer, ending, redirect: metadata, stream })) => {
             if let Some(metadata) = metadata.filter(|_| !is_shadow) {
                 redirect.store(&client, metadata).await;
             }
@@ -99,6 +99,13 @@ where
 
     let mut unsent = None;
     if let Some(stream) = stream {
+        // A sender that has the head delivers no more, so from here a crash must leave doubt.
+        if settings.route.retries_failures()
+            && let Err(error) = execution.mark_ahead().await
+        {
+            drop(replies.streamed.send(Ok(not_marked().into_response())));
+            return Ending::TryAgain(format!("the mark was not confirmed before the response: {error}"));
+        }
         drop(replies.streamed.send(answer));
         report.first_byte();
         ending = after_stream(stream, ending, settings).await;
@@ -109,10 +116,9 @@ where
     if let Ending::Unknown(why) = &ending
         && !is_shadow
     {
-        let (tenant, operation) = (address.tenant(), address.operation());
         tracing::warn!(
-            tenant,
-            operation,
+            tenant = &*caller_hash::hide(address.tenant()),
+            operation = address.operation(),
             why,
             "a request may have had its effect: its key is in doubt until it is resolved"
         );
@@ -124,17 +130,18 @@ where
     ending
 }
 
-/// Waits for the end of a stream whose head was judged as `ending`.
+/// Waits for the end of a stream whose head was judged as `ending`. That head is sent, so no sender of a webhook would retry.
 async fn after_stream(stream: Stream, ending: Ending<Stored>, settings: &Settings) -> Ending<Stored> {
-    let is_strict = settings.route.is_strict();
-    let read_until = || is_strict.then(|| env::after(settings.client.env().now(), settings.give_up));
-    match stream.end(read_until).await {
-        StreamEnd::Broken => settings.route.failure("the response broke off while it was streamed"),
-        StreamEnd::Cancelled if is_strict => {
-            settings.route.failure("the client hung up, which cancelled the stream")
-        }
-        StreamEnd::Whole | StreamEnd::Cancelled => ending,
+    match stream.end(|| env::after(settings.client.env().now(), settings.give_up)).await {
+        StreamEnd::Whole => ending,
+        StreamEnd::Broken => Ending::Unknown("the response broke off while it was streamed".to_owned()),
+        StreamEnd::Cancelled => Ending::Unknown("the client hung up, which cancelled the stream".to_owned()),
     }
+}
+
+fn not_marked() -> Problem {
+    let title = "the service began to answer, but the cluster did not allow it to go on";
+    Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", title).indefinite().retry_after_ms(0)
 }
 
 fn given_up(after: Duration) -> Problem {

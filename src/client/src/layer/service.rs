@@ -14,7 +14,7 @@ use crate::http_rules::decide::Decision;
 use crate::http_rules::fingerprint::Target;
 use crate::http_rules::problem::Problem;
 use crate::http_rules::redirect::Redirect;
-use crate::http_rules::{Place, first_sent_from, grpc, method, outcome, replay};
+use crate::http_rules::{Place, grpc, key, method, outcome, replay};
 use bytes::Bytes;
 use futures_util::future::{Either, select};
 use hapax_core::limits::RESULT_BYTES;
@@ -42,6 +42,8 @@ const DISCARD_BODY_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Idempotency<S> {
     inner: S,
     shared: Arc<Shared>,
+    /// The rules for the methods that the layer does not name, if they are not its own.
+    other_methods: Option<Arc<Shared>>,
 }
 
 /// The state shared by all clones of a service.
@@ -71,7 +73,10 @@ struct Keyed {
 
 impl<S> Idempotency<S> {
     pub(super) fn new(inner: S, settings: Settings, caller: CallerOf) -> Self {
-        Self { inner, shared: Arc::new(Shared { settings, caller, short_retention: Once::new() }) }
+        let share = |settings| {
+            Arc::new(Shared { settings, caller: Arc::clone(&caller), short_retention: Once::new() })
+        };
+        Self { inner, other_methods: settings.for_other_methods().map(share), shared: share(settings) }
     }
 
     /// Whether the key of `request` is in use in this service's operation: running, in doubt or done. For requests that
@@ -125,7 +130,10 @@ where
             let answer = ready.call(request);
             async move { Ok(answer.await?.map(Body::new)) }
         };
-        let (shared, request) = (Arc::clone(&self.shared), request.map(Body::new));
+        let (parts, body) = request.into_parts();
+        let is_other = |_: &_| self.shared.protection_of(&parts) == Some(Protection::WithKey);
+        let shared = Arc::clone(self.other_methods.as_ref().filter(is_other).unwrap_or(&self.shared));
+        let request = Request::from_parts(parts, Body::new(body));
         Box::pin(async move {
             let origin = request.headers().get(ORIGIN).cloned();
             let mut answer = Arc::clone(&shared).answer(inner, request).await?;
@@ -167,9 +175,7 @@ impl Shared {
             return pass(inner, Request::from_parts(parts, body)).await;
         };
         let mut report = Reporter::new(&self);
-        // Any sender can call its request gRPC.
-        if grpc::is_exempt(&parts) && self.settings.verify.is_none() {
-            super::warnings::log_grpc();
+        if self.is_unprotectable(&parts) && !self.has_key_header(&parts) {
             report.handled(Handled::Grpc);
             return pass(inner, Request::from_parts(parts, body)).await;
         }
@@ -192,8 +198,8 @@ impl Shared {
     }
 
     fn protection_of(&self, request: &Parts) -> Option<Protection> {
-        // Such a handler relies on `verify`, whatever the method.
-        if self.settings.is_signed_webhook() {
+        // Such a handler relies on the check, whatever the method.
+        if self.settings.route.webhook.is_some() && self.settings.checks_signatures() {
             return Some(Protection::Full);
         }
 
@@ -203,9 +209,17 @@ impl Shared {
         if methods.clone().any(|it| chosen.unwrap_or(&[Method::POST, Method::PATCH]).contains(it)) {
             return Some(Protection::Full);
         }
-        let is_covered =
-            chosen.is_none() && self.settings.route.is_strict() && methods.any(|it| !it.is_safe());
-        is_covered.then_some(Protection::WithKey)
+        methods.any(|it| !it.is_safe()).then_some(Protection::WithKey)
+    }
+
+    /// Any sender can call its request gRPC, which must not get it around the check of its signature.
+    fn is_unprotectable(&self, request: &Parts) -> bool {
+        grpc::is_native(request) && !self.settings.checks_signatures()
+    }
+
+    fn has_key_header(&self, request: &Parts) -> bool {
+        let names = self.settings.route.key_headers();
+        request.headers.contains_key(key::HEADER) || names.iter().any(|it| request.headers.contains_key(it))
     }
 
     /// The key of a request; `None` if it has none and needs none.
@@ -240,8 +254,15 @@ impl Shared {
         report: &mut Reporter,
     ) -> Result<Option<Keyed>, Problem> {
         let settings = &self.settings;
+        if self.is_unprotectable(parts) {
+            return Err(Problem::unprotectable());
+        }
+        if let Some(recovery) = &settings.recovery {
+            recovery.check_route(parts)?;
+        }
+
         let in_head = match self.key_in_head(protection, parts).transpose()? {
-            Some(None) if settings.verify.is_none() => return Ok(None),
+            Some(None) if !settings.checks_signatures() => return Ok(None),
             found => found.flatten(),
         };
         let tenant = self.tenant_of(parts)?;
@@ -252,6 +273,7 @@ impl Shared {
         };
         let reading = read_request(unread, settings.request_bytes, &settings.memory);
         let body = env::by(until, reading).await.ok_or_else(too_slow)??;
+        settings.route.verify(parts, &body, settings.client.env().wall_ms())?;
         if settings.verify.as_ref().is_some_and(|verify| !verify(parts, &body)) {
             return Err(Problem::unverified());
         }
@@ -276,7 +298,9 @@ impl Shared {
         }
         parts.headers.remove(ACCEPT_ENCODING);
         let redirect = Redirect::new(&address, &identity.exact, Target::of(parts));
-        let claim = Claim { address, print: identity.print, trace: trace_of(&parts.headers), redirect };
+        let is_recoverable = protection == Protection::Full;
+        let trace = trace_of(&parts.headers);
+        let claim = Claim { address, print: identity.print, trace, redirect, is_recoverable };
         Ok(Some(Keyed { claim, body, share }))
     }
 
@@ -320,11 +344,15 @@ impl Shared {
                 pass(inner, request).await
             }
             Ok(Decision::Undecided(error)) | Err(error) => {
-                match first_sent_from::is_required_by(&error) {
-                    true => report.refused_for_time(),
-                    false => report.handled(Handled::Unavailable),
+                if let Some(problem) = route.fault_of_request(&error) {
+                    report.refused(&problem);
+                    return Ok(problem.into_response());
                 }
-                Ok(route.not_claimed(&error).into_response())
+                if error.is_held_back() {
+                    tracing::warn!(%error, "a request was refused");
+                }
+                report.handled(Handled::Unavailable);
+                Ok(Problem::not_claimed(&error).into_response())
             }
         }
     }

@@ -41,13 +41,15 @@ impl Stream {
 
     /// Waits for the end. If the client hangs up, reads the rest until the time that `read_until` then returns. Events are not
     /// read on, since they may have no end.
-    pub(super) async fn end(self, read_until: impl FnOnce() -> Option<Instant>) -> StreamEnd {
+    pub(super) async fn end(self, read_until: impl FnOnce() -> Instant) -> StreamEnd {
         let mut rest = match self.end.await {
             Ok(Some(rest)) if !rest.is_end_stream() => rest,
             Ok(_) => return StreamEnd::Whole,
             Err(_) => return StreamEnd::Broken,
         };
-        let Some(until) = read_until().filter(|_| !self.is_events) else { return StreamEnd::Cancelled };
+        if self.is_events {
+            return StreamEnd::Cancelled;
+        }
 
         let reading = async {
             while let Some(frame) = rest.frame().await {
@@ -59,7 +61,7 @@ impl Stream {
             }
             StreamEnd::Whole
         };
-        env::by(until, reading).await.unwrap_or(StreamEnd::Cancelled)
+        env::by(read_until(), reading).await.unwrap_or(StreamEnd::Cancelled)
     }
 }
 

@@ -172,7 +172,7 @@ async fn an_answer_without_an_end_is_a_stream() {
     assert_eq!(first.status(), 200);
     let tick = first.into_body().into_data_stream().next().await.expect("a first part").expect("whole");
     assert_eq!(tick, "tick");
-    assert_eq!((shop.send(&KEYED, "").await.status, shop.runs()), (410, 1));
+    assert_eq!((shop.send(&KEYED, "").await.status, shop.runs()), (409, 1), "it has not ended");
 }
 
 #[tokio::test(start_paused = true)]

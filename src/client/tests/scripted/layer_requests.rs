@@ -2,13 +2,15 @@
 
 use crate::layer::{Answer, KEYED, Shop};
 use crate::model::Model;
-use crate::world::{Act, Seen};
+use crate::world::{Act, Seen, World};
+use axum::Router;
 use axum::extract::Request;
 use axum::http::{HeaderName, Method, StatusCode, Version};
 use axum::response::{IntoResponse, Response};
+use axum::routing::any;
 use futures_util::future::join_all;
-use hapax_client::Fields;
-use hapax_client::layer::{IdempotencyLayer, Origins, Outcome};
+use hapax_client::layer::{IdempotencyLayer, OnFailure, Origins, Outcome, Webhook, caller};
+use hapax_client::{Fields, Finding};
 use hapax_core::Ask;
 use hapax_core::{Mode, Policy, PolicyTable};
 use parking_lot::Mutex;
@@ -19,6 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
+use tower_service::Service as _;
 
 type SetUp = fn(IdempotencyLayer) -> IdempotencyLayer;
 
@@ -48,10 +51,10 @@ async fn a_timeout_of_the_service_is_not_taken_for_nothing_done() {
     let cases: [(u16, u64, Option<&str>, SetUp, u32); 9] = [
         (503, 1000, None, identity, 1),
         (408, 1000, None, identity, 1),
-        (503, 400, None, identity, 2),
-        (429, 1000, None, identity, 2),
+        (503, 0, None, identity, 1),
+        (429, 0, None, identity, 1),
         (503, 1000, Some("release"), identity, 2),
-        (503, 0, None, |layer| layer.shed_within(Duration::ZERO), 1),
+        (503, 0, None, |layer| layer.strict(true), 1),
         (503, 1000, None, |layer| layer.outcome(StatusCode::SERVICE_UNAVAILABLE, Outcome::Release), 2),
         (409, 0, None, |layer| layer.outcome(StatusCode::CONFLICT, Outcome::InDoubt), 1),
         (409, 0, Some("release"), |layer| layer.outcome(StatusCode::CONFLICT, Outcome::InDoubt), 2),
@@ -90,7 +93,7 @@ async fn grpc_web_is_protected_and_judged_by_its_status() {
     let cases: [(Option<&str>, &[u8], u16, u32); 6] = [
         (None, b"\0\0\0\0\x01x\x80\0\0\0\x0dgrpc-status:0", 200, 1),
         (Some("9"), b"", 200, 1),
-        (Some("16"), b"", 200, 2),
+        (Some("16"), b"", 200, 1),
         (Some("4"), b"", 409, 1),
         (None, b"\x80\0\0\0\x0dgrpc-status:4", 409, 1),
         (None, b"\0\0\0\0\x01x", 409, 1),
@@ -125,6 +128,65 @@ async fn only_grpc_over_http_2_needs_no_key() {
         let request = Request::post("/").version(version).header("content-type", content_type);
         let answer = shop.ask(request.body("".into()).expect("a request")).await;
         assert_eq!(answer.status, status, "{version:?} {content_type}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn grpc_with_a_key_is_refused_because_it_would_run_twice() {
+    let shop = creating(identity).await;
+    let request = Request::post("/").version(Version::HTTP_2).header("content-type", "application/grpc");
+    let request = KEYED.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+
+    let answer = shop.ask(request.body("".into()).expect("a request")).await;
+    assert_eq!((answer.status, &problem(&answer)["field"], shop.runs()), (400, &json!("key"), 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn settings_that_would_repeat_or_lose_a_request_are_refused_with_their_remedy() {
+    let cases: [(SetUp, &str); 5] = [
+        (|layer| layer.strict(false), "Hapax-Outcome: release"),
+        (|layer| layer.webhook(Webhook::Stripe, OnFailure::default()), "call `secret`"),
+        (|layer| layer.webhook(Webhook::Stripe, OnFailure::default()).secret(""), "is empty"),
+        (|layer| layer.secret("whsec_1"), "only to a webhook"),
+        (|layer| finding_receipts(layer).operation("http"), "an operation of its own"),
+    ];
+    for (set_up, remedy) in cases {
+        // axum adds a layer to a handler only when it begins to serve.
+        let serving = tokio::spawn(async move { creating(set_up).await.send(&KEYED, "").await });
+        let panic = serving.await.expect_err(remedy).into_panic();
+        let text =
+            panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref().copied());
+        assert!(text.is_some_and(|it| it.contains(remedy)), "{text:?}");
+    }
+}
+
+/// Has a `recover` that finds the receipt of a charge.
+fn finding_receipts(layer: IdempotencyLayer) -> IdempotencyLayer {
+    layer.recover(Duration::ZERO, |_, _| ready(Ok(Finding::Success(Response::new("receipt".into())))))
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_recover_of_a_charge_answers_for_no_other_route_or_method() {
+    let world = World::new(1, 1, sound());
+    *world.keeps_time.lock() = true;
+    let layer =
+        IdempotencyLayer::new(world.default_client().await, "charges").caller(|_| caller::one("shop"));
+    let failing = || any(async || StatusCode::BAD_GATEWAY);
+    let routes = Router::new().route("/charges/{id}", failing()).route("/refunds", failing());
+    let routes = routes.route_layer(finding_receipts(layer));
+
+    for (method, path, expected) in [
+        (Method::POST, "/charges/1", [502, 200]),
+        (Method::POST, "/charges/2", [502, 200]),
+        (Method::DELETE, "/charges/3", [502, 409]),
+        (Method::POST, "/refunds", [503, 503]),
+    ] {
+        for status in expected {
+            let request = Request::builder().method(&method).uri(path).header("idempotency-key", path);
+            let request = request.body(axum::body::Body::empty()).expect("a request");
+            let response = routes.clone().call(request).await.expect("routes do not fail");
+            assert_eq!(response.status(), status, "{method} {path}");
+        }
     }
 }
 
@@ -284,7 +346,9 @@ async fn a_corrected_request_may_use_a_key_that_did_nothing() {
         let is_typed = request.headers().contains_key("content-type");
         ready(if is_typed { StatusCode::CREATED } else { StatusCode::UNSUPPORTED_MEDIA_TYPE }.into_response())
     };
-    let shop = Shop::over(sound(), identity, answer).await;
+    let set_up =
+        |layer: IdempotencyLayer| layer.outcome(StatusCode::UNSUPPORTED_MEDIA_TYPE, Outcome::Release);
+    let shop = Shop::over(sound(), set_up, answer).await;
     assert_eq!(post(&shop, "/", &[], "amount=1").await.status, 415);
     assert_eq!(
         post(&shop, "/", &[("content-type", "application/json")], r#"{"amount":1}"#).await.status,

@@ -5,10 +5,11 @@
 
 use super::caller::{Caller, CallerConfig};
 use super::refusal_format::RefusalFormat;
-use super::route_config::RouteConfig;
+use super::route_config::{KeyRule, RouteConfig};
 use super::route_match::Target;
 use crate::config::{ConfigError, Errors, LogSection, field_error, read};
 use axum::http::uri::{Authority, Uri};
+use hapax_client::http_rules::guessing_options;
 use hapax_client::layer::Origins;
 use hapax_client::limits::{RESULT_BYTES, WAIT_MS};
 use hapax_client::{ClientConfig, Tenant};
@@ -17,9 +18,6 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use toml::Table;
-
-/// The maximum of `shed_within_ms`.
-pub(super) const SHED_WITHIN_MAX_MS: u64 = 60_000;
 
 /// The configuration of a gateway.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -54,8 +52,7 @@ pub struct GatewayConfig {
     /// `authorization` or else the first entry is required, and the others are headers that may be absent.
     #[serde(default)]
     pub caller: CallerConfig,
-    /// If `true`, a key is released only on proof that nothing happened: 404 and 409 are replayed, and 408, 429 and every 5xx
-    /// leave doubt. Set it. If it is absent, the gateway behaves as with `false`, and logs a warning.
+    /// This can only be `true`, which changes nothing: a key is always released only on proof that nothing happened.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub strict: Option<bool>,
     /// A request waits this long while another one with its key runs, in milliseconds: 0 to 60000. It then gets status 409.
@@ -65,18 +62,17 @@ pub struct GatewayConfig {
     /// or `$fields` stands for that value of the problem.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refusal: Option<String>,
-    /// A request with a key that matches no route is forwarded unprotected with `pass`, and gets status 400 with
-    /// `refuse`.
-    #[serde(default)]
-    pub unmatched: Unmatched,
+    /// With `refuse`, a request with a key that matches no route gets status 400. By default it is protected under the
+    /// operation `http`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unmatched: Option<String>,
     /// Web pages from these origins may read refusals and replays. Each is `SCHEME://HOST`, with a port unless it is
     /// the default one, or `*` for all.
     #[serde(default)]
     pub origins: Vec<String>,
-    /// Without `strict`, a 503 or 408 from the backend releases its key if it arrives within this time, in milliseconds: 0 to
-    /// 60000. Set 0 if the backend has a shorter timeout of its own.
-    #[serde(default = "default_shed_within")]
-    pub shed_within_ms: u64,
+    /// This is refused, with its remedy.
+    #[serde(default, skip_serializing)]
+    pub(super) shed_within_ms: Option<u64>,
     /// If `true`, answers under the policy mode `observe` get the header `Hapax-Would`, which names the reply that
     /// `enforce` would have given.
     #[serde(default)]
@@ -103,8 +99,8 @@ pub struct GatewayConfig {
     /// This section configures the process log, which goes to standard error.
     #[serde(default)]
     pub log: LogSection,
-    /// These routes are protected, and the first match applies. Without any, every POST and PATCH with a key is
-    /// protected.
+    /// These routes are protected, and the first match applies. Without any, every POST and PATCH needs a key. Any
+    /// other unsafe request is protected if it brings one.
     #[serde(default, rename = "route", skip_serializing_if = "Vec::is_empty")]
     pub routes: Vec<RouteConfig>,
 }
@@ -136,17 +132,6 @@ impl Default for GatewayLimits {
     }
 }
 
-/// What happens to a request with a key that matches no route.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Unmatched {
-    /// It is forwarded unprotected.
-    #[default]
-    Pass,
-    /// It gets status 400.
-    Refuse,
-}
-
 fn default_listen() -> String {
     "127.0.0.1:8080".to_owned()
 }
@@ -157,10 +142,6 @@ fn default_metrics() -> String {
 
 fn default_answer_within() -> u64 {
     60_000
-}
-
-fn default_shed_within() -> u64 {
-    500
 }
 
 fn default_wait() -> u64 {
@@ -208,6 +189,19 @@ impl GatewayConfig {
     #[must_use]
     pub fn to_toml(&self) -> String {
         toml::to_string(self).expect("every field of a configuration has a TOML form")
+    }
+
+    /// Reads the secrets of the routes, as the start does.
+    ///
+    /// # Errors
+    /// Names the first that is missing or malformed.
+    pub fn check_secrets(&self) -> anyhow::Result<()> {
+        self.routes.iter().try_for_each(|route| route.read_secret().map(drop))
+    }
+
+    /// Whether every POST and PATCH needs a key, because no route says which do.
+    pub(super) fn has_only_exemptions(&self) -> bool {
+        self.routes.iter().all(|route| route.key == KeyRule::Ignored)
     }
 
     /// The address of the backend. A valid configuration has one.
@@ -279,9 +273,17 @@ impl GatewayConfig {
         if let Some(Err(why)) = self.refusal.as_deref().map(RefusalFormat::parse) {
             errors.add("refusal", why);
         }
-        let bounded: [(&str, u64, u64, u64); 9] = [
+        for (name, why) in guessing_options(self.strict, self.shed_within_ms) {
+            errors.add(name, why);
+        }
+        errors.that(
+            self.unmatched.as_deref().is_none_or(|it| it == "refuse"),
+            "unmatched",
+            "can only be \"refuse\", since a request with a key must not run twice: remove it, and give what should pass \
+             a route with key = \"ignored\"",
+        );
+        let bounded: [(&str, u64, u64, u64); 8] = [
             ("wait_ms", self.wait_ms, 0, WAIT_MS),
-            ("shed_within_ms", self.shed_within_ms, 0, SHED_WITHIN_MAX_MS),
             ("answer_within_ms", self.answer_within_ms, 100, 3_600_000),
             ("give_up_ms", self.give_up_ms, self.answer_within_ms.min(86_400_000), 86_400_000),
             ("leave_ms", self.leave_ms, 0, 600_000),
@@ -302,7 +304,7 @@ impl GatewayConfig {
         self.log.check(&mut errors);
         for (i, route) in self.routes.iter().enumerate() {
             route.check(self, &mut errors, &|name: &str| format!("route[{i}].{name}"));
-            if let Some(why) = self.hiding(i).filter(|_| route.strict.or(self.strict) == Some(true)) {
+            if let Some(why) = self.hiding(i) {
                 errors.add(format!("route[{i}].match"), why);
             }
         }
@@ -310,7 +312,7 @@ impl GatewayConfig {
     }
 
     /// Says so if an earlier route takes every request of the one with this index.
-    pub(super) fn hiding(&self, index: usize) -> Option<String> {
+    fn hiding(&self, index: usize) -> Option<String> {
         let hidden = Target::parse(&self.routes[index].target).ok()?;
         let covers = |route: &&RouteConfig| Target::parse(&route.target).is_ok_and(|it| it.covers(&hidden));
         let first = self.routes[..index].iter().find(covers)?;

@@ -1,12 +1,13 @@
 //! Dispatches one request: it is refused, protected by its route, answered with the page of a problem, or forwarded
 //! unprotected.
 
-use super::config::{GatewayConfig, Unmatched};
-use super::hop_headers::{self, KEY};
+use super::config::GatewayConfig;
+use super::hop_headers;
 use super::metrics::GatewayMetrics;
 use super::proxy::Proxy;
 use super::refusal_format::RefusalFormat;
-use super::routes::{Routes, methods_of};
+use super::route_config::RouteConfig;
+use super::routes::{Choice, Routes};
 use super::serve::ConnectionSlot;
 use anyhow::{Context as _, anyhow};
 use axum::body::Bytes;
@@ -35,7 +36,6 @@ pub(super) struct Front {
     proxy: Proxy,
     origins: Origins,
     refusal: Option<RefusalFormat>,
-    unmatched: Unmatched,
     pub(super) metrics: Arc<GatewayMetrics>,
     /// Asks the longest-waiting connection to yield.
     pub(super) crowded: Notify,
@@ -55,13 +55,12 @@ impl Front {
             key_headers: config
                 .routes
                 .iter()
-                .flat_map(|it| it.rules(config))
+                .flat_map(RouteConfig::rules)
                 .flat_map(|it| it.key_headers())
                 .collect(),
             proxy,
             origins: Origins::new(&config.origins)?,
             refusal: refusal.map_err(|why| anyhow!("refusal: {why}"))?,
-            unmatched: config.unmatched,
             metrics: Arc::clone(metrics),
             crowded: Notify::new(),
         })
@@ -96,29 +95,25 @@ impl Front {
         }
         match self.routes.choose(&parts).await {
             // The request's body is read completely, so it cannot switch to another protocol.
-            Ok(Some(service)) => {
+            Ok(Choice::Protect(service)) => {
                 let answering = service.clone().call(Request::from_parts(parts, body));
-                return answering.await.unwrap_or_else(|never| match never {});
+                answering.await.unwrap_or_else(|never| match never {})
             }
-            Ok(None) => {}
-            Err(problem) => {
-                self.metrics.request(Handled::Unavailable.name());
-                return refuse(problem, &parts, body).await;
+            Ok(Choice::Pass) => {
+                self.metrics.request("passed");
+                self.proxy.pass(Request::from_parts(parts, Body::new(body)), &wishes, client_side, slot).await
             }
-        }
-        // The client expects protection, but no route provides it.
-        if parts.headers.contains_key(KEY) && !methods_of(&parts).iter().all(Method::is_safe) {
-            tracing::warn!(method = %parts.method, path = parts.uri.path(), "a request with a key matches no route");
-            if self.unmatched == Unmatched::Refuse {
+            Ok(Choice::Unmatched) => {
+                tracing::warn!(method = %parts.method, path = parts.uri.path(), "a request with a key matches no route");
                 self.metrics.request(Handled::Refused.name());
                 let title = "the request has a key, but its method and path are not protected";
-                return refuse(Problem::new(StatusCode::BAD_REQUEST, "unmatched", title), &parts, body).await;
+                refuse(Problem::new(StatusCode::BAD_REQUEST, "unmatched", title), &parts, body).await
             }
-            self.metrics.request("unmatched");
-        } else {
-            self.metrics.request("passed");
+            Err(problem) => {
+                self.metrics.request(Handled::Unavailable.name());
+                refuse(problem, &parts, body).await
+            }
         }
-        self.proxy.pass(Request::from_parts(parts, Body::new(body)), &wishes, client_side, slot).await
     }
 }
 

@@ -24,7 +24,6 @@ pub(super) struct GatewayMetrics {
     requests: IntCounterVec,
     keys: IntCounterVec,
     would_refuse: IntCounterVec,
-    status_releases: IntCounterVec,
     unseen: IntCounterVec,
     fallbacks: IntCounter,
     added: Histogram,
@@ -53,12 +52,6 @@ impl GatewayMetrics {
              enforce, by reply.",
             &["reply"],
         )?;
-        let status_releases = counter_vec(
-            &registry,
-            "hapax_gateway_status_releases_total",
-            "Counts the keys that were released with no other proof than the status of the backend's answer.",
-            &["tenant", "operation", "status"],
-        )?;
         let unseen = counter_vec(
             &registry,
             "hapax_gateway_unseen_places_total",
@@ -83,52 +76,30 @@ impl GatewayMetrics {
         );
         let connections = register(&registry, IntGaugeVec::new(connections, &["kind"])?)?;
         // Create all series at zero: an increase from a missing series would not be detected.
-        for outcome in Handled::ALL.map(Handled::name).into_iter().chain(["passed", "unmatched", "malformed"])
-        {
+        for outcome in Handled::ALL.map(Handled::name).into_iter().chain(["passed", "malformed"]) {
             requests.with_label_values(&[outcome]);
         }
         for reply in WOULD_REFUSE {
             would_refuse.with_label_values(&[reply]);
         }
-        Ok(Self {
-            registry,
-            requests,
-            keys,
-            would_refuse,
-            status_releases,
-            unseen,
-            fallbacks,
-            added,
-            connections,
-        })
+        Ok(Self { registry, requests, keys, would_refuse, unseen, fallbacks, added, connections })
     }
 
-    /// Counts a request. Those that reach no layer may also be `passed`, `unmatched` (it had a key, but no route) or
-    /// `malformed`.
+    /// Counts a request. Those that reach no layer may also be `passed` or `malformed`.
     pub(super) fn request(&self, outcome: &'static str) {
         self.requests.with_label_values(&[outcome]).inc();
     }
 
     /// Returns what counts the requests that a layer handles for an operation of the configuration.
-    pub(super) fn watcher(
-        self: &Arc<Self>,
-        tenant: &str,
-        operation: &str,
-    ) -> impl Fn(&Report) + Send + Sync + use<> {
+    pub(super) fn watcher(self: &Arc<Self>, operation: &str) -> impl Fn(&Report) + Send + Sync + use<> {
         let counter = |key: &KeyPresence| self.keys.with_label_values(&[operation, key.name()]);
         let (metrics, keys) = (Arc::clone(self), KeyPresence::ALL.iter().map(counter).collect::<Vec<_>>());
-        // Other statuses begin with their first release.
-        self.status_releases.with_label_values(&[tenant, operation, "401"]);
         for option in Place::OPTIONS {
             self.unseen.with_label_values(&[operation, option]);
         }
 
-        let tenant = tenant.to_owned();
         let operation = operation.to_owned();
         move |report: &Report| {
-            if let Some(status) = report.released_by {
-                metrics.status_releases.with_label_values(&[&tenant, &operation, status.as_str()]).inc();
-            }
             if let Some(option) = report.unseen {
                 metrics.unseen.with_label_values(&[&operation, option]).inc();
             }

@@ -1,7 +1,7 @@
 //! `hapax gateway`: an idempotency proxy for an HTTP service that needs no changes.
 //!
 //! Contract: the gateway is the client crate's layer ([`hapax_client::layer`]) around a proxy. Requests that match a
-//! route run once for each key; all others pass through. It is a separate process and an ordinary client: it stores
+//! route or bring a key run once for each key; all others pass through. It is a separate process and an ordinary client: it stores
 //! nothing, so a restart loses nothing, and requests that it aborts are in doubt in the cluster. A panic ends one
 //! request, not the process, because that would leave all running requests in doubt.
 
@@ -23,8 +23,8 @@ mod serve;
 mod tests;
 
 pub use caller::CallerConfig;
-pub use config::{GatewayConfig, GatewayLimits, Unmatched, load};
-pub use route_config::{KeyRule, RouteConfig, Unavailable};
+pub use config::{GatewayConfig, GatewayLimits, load};
+pub use route_config::{KeyRule, RouteConfig, SecretConfig, Unavailable};
 
 use crate::ingress::monitor::{self, HttpLimits};
 use crate::process::file_budget::affordable;
@@ -86,12 +86,6 @@ struct Gateway {
 
 impl Gateway {
     async fn start(config: &GatewayConfig) -> anyhow::Result<Self> {
-        for (i, route) in config.routes.iter().enumerate() {
-            if let Some(why) = config.hiding(i) {
-                tracing::warn!(route = route.target, "a route {why}");
-            }
-        }
-
         let taken = |field: &str, address: &str| format!("{field}: cannot listen on {address}");
         // The connections use options that only real sockets have.
         let port = tokio::net::TcpListener::bind(&config.listen).await;

@@ -7,12 +7,13 @@ use super::caller::{Caller, CallerConfig};
 use super::config::GatewayConfig;
 use super::hop_headers;
 use super::path_spellings::Spellings;
+use super::route_config::KeyRule;
 use super::route_match::Target;
-use super::routes::{is_covered_by_default, methods_of};
+use super::routes::{applies, methods_of};
 use anyhow::anyhow;
 use axum::body::Bytes;
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode, Uri};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode, Uri};
 use hapax_client::http_rules::{DEFAULT_OPERATION, Options, Route};
 use hapax_client::http_rules::{Outcome, Problem};
 use hapax_client::layer::caller;
@@ -29,8 +30,9 @@ pub struct PastRoutes {
 
 /// One route of a gateway.
 pub struct PastRoute {
-    /// `None` for a middleware, and a gateway without routes.
+    /// `None` for a middleware, and for the requests that match no route of a gateway.
     target: Option<Target>,
+    key: KeyRule,
     operation: Operation,
     caller: Caller,
     rules: Route,
@@ -59,20 +61,22 @@ impl PastRoutes {
         for route in &config.routes {
             routes.push(PastRoute {
                 target: Some(Target::parse(&route.target).map_err(|why| anyhow!("route: match {why}"))?),
+                key: route.key,
                 operation: Operation::new(&*route.operation)?,
                 caller: caller(route.caller.as_ref().unwrap_or(&config.caller))?,
-                rules: route.rules(config).map_err(|faults| anyhow!("route: {faults:?}"))?,
+                rules: route.rules().map_err(|faults| anyhow!("route: {faults:?}"))?,
                 fingerprint_headers: route.fingerprint_headers.clone(),
                 webhook: route.webhook.clone(),
                 has_key_function: false,
             });
         }
-        if routes.is_empty() {
+        if config.unmatched.is_none() || config.has_only_exemptions() {
             routes.push(PastRoute {
                 target: None,
+                key: KeyRule::Optional,
                 operation: Operation::new(DEFAULT_OPERATION)?,
                 caller: caller(&config.caller)?,
-                rules: Route::with_strict(config.strict),
+                rules: Route::default(),
                 fingerprint_headers: Vec::new(),
                 webhook: None,
                 has_key_function: false,
@@ -92,6 +96,7 @@ impl PastRoutes {
     ) -> Result<Self, (&'static str, String)> {
         let route = PastRoute {
             target: None,
+            key: KeyRule::Optional,
             operation: Operation::new(options.operation).map_err(|it| ("operation", it.why.to_string()))?,
             caller: Caller::parse(&CallerConfig::One("one".to_owned()))
                 .map_err(|why| ("caller", why.to_owned()))?,
@@ -120,10 +125,11 @@ impl PastRoutes {
     #[must_use]
     pub fn choose(&self, request: &PastRequest) -> Option<&PastRoute> {
         let (methods, path) = (methods_of(&request.parts), Spellings::of(request.parts.uri.path()));
-        self.routes.iter().find(|route| match &route.target {
-            Some(target) => target.matches(&methods, &path),
-            None => is_covered_by_default(&methods, self.is_middleware || route.rules.is_strict()),
-        })
+        let first = self.routes.iter().find(|route| match &route.target {
+            Some(target) => applies(target, route.key, &methods, &path),
+            None => !methods.iter().all(Method::is_safe),
+        });
+        first.filter(|route| route.key != KeyRule::Ignored)
     }
 
     /// The address of a request on its route, and its forms unless they need a `body` that is not known. `key` is needed

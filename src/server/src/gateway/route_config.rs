@@ -1,14 +1,18 @@
 //! One route in the gateway's configuration.
 
 use super::caller::{Caller, CallerConfig};
-use super::config::{GatewayConfig, SHED_WITHIN_MAX_MS};
+use super::config::GatewayConfig;
 use super::route_match::Target;
 use crate::config::Errors;
+use anyhow::anyhow;
 use hapax_client::Operation;
 use hapax_client::http_rules::{DEFAULT_OPERATION, Faults, KeyPlaces, Options, Route};
 use hapax_client::limits::WAIT_MS;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+
+/// Begins a secret that names an environment variable.
+const FROM_ENVIRONMENT: &str = "env:";
 
 /// Requests with the same protection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +25,8 @@ pub struct RouteConfig {
     /// The keys belong to this operation: 1 to 128 of `a-z 0-9 . _ -`. Routes with the same operation share their keys.
     #[serde(default = "default_operation")]
     pub operation: String,
-    /// A request without a key is refused with `required`, and forwarded unprotected with `optional`.
+    /// A request without a key is refused with `required`, and forwarded unprotected with `optional`. With `ignored`,
+    /// the route is exempt: its requests are forwarded unprotected even if they have a key.
     #[serde(default)]
     pub key: KeyRule,
     /// The key is in `header:NAME`, `json:/POINTER`, `form:NAME` or `path:NAME`; by default, where the webhook has it, or
@@ -33,20 +38,27 @@ pub struct RouteConfig {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_sent_from: Option<String>,
     /// The route receives the webhooks of `stripe`, `github`, `shopify`, `standard`, `adyen`, `twilio` or `svix`. It needs
-    /// `on_failure`, an `operation` of its own, and a `caller` unless the gateway's is `one`.
+    /// `secret` or `verified_by_proxy`, an `operation` of its own, and a `caller` unless the gateway's is `one`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub webhook: Option<String>,
-    /// After a webhook's delivery ends in 408, a 5xx, a timeout or a crash, the next one runs with `retry`, and none does
-    /// with `in_doubt`.
+    /// The gateway admits only deliveries that the webhook's sender has signed with this secret. With `env:NAME`, it reads the
+    /// secret from that environment variable.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret: Option<SecretConfig>,
+    /// If `true`, a proxy before the gateway lets only signed deliveries reach the webhook.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub verified_by_proxy: bool,
+    /// After a webhook's delivery ends in a status from 300, a timeout or a crash, no further one runs with `in_doubt`, the
+    /// default. The next one runs with `retry`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on_failure: Option<String>,
     /// If `true`, a webhook takes an id at another path for the same event, as an endpoint that moves needs it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub any_path: bool,
-    /// If `true`, a webhook's replay has the body of the first answer. Set it only behind a proxy that checks signatures.
+    /// If `true`, a webhook's replay has the body of the first answer.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep_body: bool,
-    /// This replaces the gateway's `strict` for the route.
+    /// This can only be `true`, which changes nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub strict: Option<bool>,
     /// This replaces the gateway's `wait_ms` for the route, in milliseconds: 0 to 60000.
@@ -78,13 +90,24 @@ pub struct RouteConfig {
     /// `pass`.
     #[serde(default)]
     pub unavailable: Unavailable,
-    /// This replaces the gateway's `shed_within_ms` for the route, in milliseconds: 0 to 60000.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub shed_within_ms: Option<u64>,
+    /// This is refused, with its remedy.
+    #[serde(default, skip_serializing)]
+    pub(super) shed_within_ms: Option<u64>,
     /// This table overrides the outcome of the backend's answers. It maps a status from 200 to 999 to `success`,
     /// `rejected`, `error`, `release` or `in_doubt`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub outcomes: BTreeMap<String, String>,
+}
+
+/// The field `secret`, which `Debug` does not show.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct SecretConfig(String);
+
+impl std::fmt::Debug for SecretConfig {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("SecretConfig")
+    }
 }
 
 /// Whether a request needs a key.
@@ -96,6 +119,8 @@ pub enum KeyRule {
     Required,
     /// Requests without a key are forwarded unprotected.
     Optional,
+    /// All requests are forwarded unprotected.
+    Ignored,
 }
 
 /// What happens to requests while the cluster does not answer.
@@ -115,7 +140,7 @@ fn default_operation() -> String {
 
 impl RouteConfig {
     /// The rules that it describes.
-    pub(super) fn rules(&self, gateway: &GatewayConfig) -> Result<Route, Faults> {
+    pub(super) fn rules(&self) -> Result<Route, Faults> {
         Options {
             operation: &self.operation,
             path: self.target.split_once(' ').map_or("", |(_, path)| path.trim_start()),
@@ -132,10 +157,52 @@ impl RouteConfig {
             keep_headers: &self.keep_headers,
             drop_headers: &self.drop_headers,
             outcomes: &self.outcomes,
-            shed_within_ms: self.shed_within_ms.or(Some(gateway.shed_within_ms)),
-            strict: self.strict.or(gateway.strict),
+            shed_within_ms: self.shed_within_ms,
+            strict: self.strict,
         }
         .route()
+    }
+
+    /// The text of the secret.
+    ///
+    /// # Errors
+    /// If its variable is not set, or has no secret of this sender.
+    pub(super) fn read_secret(&self) -> anyhow::Result<Option<String>> {
+        let Some(SecretConfig(given)) = &self.secret else { return Ok(None) };
+        let fault = |why: &str| anyhow!("the secret of the route `{}` {why}", self.target);
+        let text = match given.strip_prefix(FROM_ENVIRONMENT) {
+            Some(name) => {
+                std::env::var(name).map_err(|_| fault(&format!("needs the environment variable {name}")))?
+            }
+            None => given.clone(),
+        };
+
+        self.rules().unwrap_or_default().with_secret(&text).map_err(fault)?;
+        Ok(Some(text))
+    }
+
+    /// A webhook takes only deliveries that are known to be signed.
+    fn check_signing(&self, errors: &mut Errors, field: &impl Fn(&str) -> String) {
+        if self.webhook.is_none() {
+            errors.that(self.secret.is_none(), field("secret"), "applies only to a webhook");
+            errors.that(!self.verified_by_proxy, field("verified_by_proxy"), "applies only to a webhook");
+            return;
+        }
+
+        errors.that(
+            self.secret.is_some() || self.verified_by_proxy,
+            field("secret"),
+            "is missing, so anyone could forge a delivery: give the sender's secret, such as \"env:WEBHOOK_SECRET\", or \
+             set verified_by_proxy = true",
+        );
+        errors.that(self.key != KeyRule::Ignored, field("key"), "must not be ignored for a webhook");
+        // A variable is read at the start: an import takes the same file without it.
+        if let Some(SecretConfig(text)) =
+            self.secret.as_ref().filter(|it| !it.0.starts_with(FROM_ENVIRONMENT))
+            && let Ok(Err(why)) = self.rules().map(|rules| rules.with_secret(text))
+        {
+            errors.add(field("secret"), why);
+        }
     }
 
     pub(super) fn check(
@@ -155,12 +222,10 @@ impl RouteConfig {
         if let Some(caller) = &self.caller {
             gateway.check_caller(caller, &field("caller"), errors);
         }
-        for (name, why) in self.rules(gateway).err().unwrap_or_default() {
+        for (name, why) in self.rules().err().unwrap_or_default() {
             errors.add(field(name), why);
         }
-        if let Some(ms) = self.shed_within_ms {
-            errors.between(&field("shed_within_ms"), ms, 0, SHED_WITHIN_MAX_MS);
-        }
+        self.check_signing(errors, field);
         if let Some(ms) = self.wait_ms {
             errors.between(&field("wait_ms"), ms, 0, WAIT_MS);
         }

@@ -55,6 +55,19 @@ impl Target {
         methods.contains(&self.method) && (has(&self.written) || self.decoded.iter().any(has))
     }
 
+    /// Whether a request can reach no other handler: with all of `methods`, and every spelling of its path. Only such a request
+    /// is exempt.
+    pub(super) fn matches_only(&self, methods: &[Method], path: &Spellings) -> bool {
+        let is_matched =
+            |it: &String| self.decoded.iter().chain([&self.written]).any(|router| router.at(it).is_ok());
+        methods.iter().all(|it| *it == self.method) && path.sent.iter().chain(&path.decoded).all(is_matched)
+    }
+
+    /// Whether any spelling of a path matches, whatever the method.
+    pub(super) fn matches_path(&self, path: &Spellings) -> bool {
+        self.matches(std::slice::from_ref(&self.method), path)
+    }
+
     /// Whether a request matches without an override or decoding, though perhaps as `/charges/`, `//charges`,
     /// `/Charges`, `/x/../charges` or `/charges;v=1`.
     pub(super) fn matches_as_sent(&self, method: &Method, path: &Spellings) -> bool {

@@ -1,6 +1,8 @@
 //! The routes of a gateway, and the choice of one for a request.
 //!
-//! Contract: the first route that matches any spelling of the request applies, with two exceptions.
+//! Contract: the first route that matches any spelling of the request applies, with these exceptions.
+//! - An exemption applies only if every spelling matches it.
+//! - A webhook's secret guards its path for all methods that no route has.
 //! - A request needs a key if it would need one as sent, or under any of its methods: an override must not lift that.
 //! - Version 0.1 matched only the request as sent, and may have given it to a later route with another operation. A key
 //!   that is in use there stays there, or its retry would run again.
@@ -27,21 +29,31 @@ use tower_layer::Layer as _;
 const METHODS: [Method; 4] = [Method::POST, Method::PATCH, Method::PUT, Method::DELETE];
 
 /// The routes, each with a layer with its own settings around the same proxy.
-pub(super) enum Routes {
-    /// None is configured: every POST and PATCH with a key is protected, and with `strict` every other unsafe method.
-    Default {
-        service: Box<Idempotency<Proxy>>,
-        is_strict: bool,
-    },
-    Listed(Vec<Route>),
+pub(super) struct Routes {
+    listed: Vec<Route>,
+    /// For the requests that match none.
+    default: Idempotency<Proxy>,
+    /// Whether every POST and PATCH needs a key, because no route says which do.
+    requires_keys: bool,
+    /// Whether a request with a key is refused unless it matches a route.
+    refuses_unmatched: bool,
+}
+
+/// What becomes of a request.
+pub(super) enum Choice<'a> {
+    Protect(&'a Idempotency<Proxy>),
+    Pass,
+    /// It has a key and no route, and the configuration refuses that.
+    Unmatched,
 }
 
 /// Requests with the same protection.
-pub(super) struct Route {
+struct Route {
     target: Target,
     operation: String,
     key: KeyRule,
     unavailable: Unavailable,
+    has_secret: bool,
     service: Idempotency<Proxy>,
     /// The same, for a request that another route requires a key of.
     requiring_key: Idempotency<Proxy>,
@@ -59,70 +71,93 @@ impl Routes {
             .answer_within(config.answer_within())
             .give_up(config.give_up())
             .wait(Duration::from_millis(config.wait_ms))
-            .shed_within(Duration::from_millis(config.shed_within_ms))
             .body_memory(size(config.limits.body_bytes))
             .request_bytes(size(config.limits.request_bytes));
         if config.warn {
             layer = layer.warn();
         }
-        if let Some(is_strict) = config.strict {
-            layer = layer.strict(is_strict);
-        }
 
-        if config.routes.is_empty() {
-            let layer = layer.watch(metrics.watcher(&config.tenant, DEFAULT_OPERATION));
-            let service = with_caller(layer, &config.caller, config)?.optional_key().layer(proxy.clone());
-            return Ok(Self::Default { service: Box::new(service), is_strict: config.strict == Some(true) });
-        }
         let route = |route: &RouteConfig| {
-            let layer = layer.clone().watch(metrics.watcher(&config.tenant, &route.operation));
+            let layer = layer.clone().watch(metrics.watcher(&route.operation));
             let requiring_key = RouteConfig { key: KeyRule::Required, ..route.clone() };
             Ok(Route {
                 target: Target::parse(&route.target).map_err(|why| anyhow!("route: match {why}"))?,
                 operation: route.operation.clone(),
                 key: route.key,
                 unavailable: route.unavailable,
+                has_secret: route.secret.is_some(),
                 service: protect(layer.clone(), route, config)?.layer(proxy.clone()),
                 requiring_key: protect(layer, &requiring_key, config)?.layer(proxy.clone()),
             })
         };
-        config.routes.iter().map(route).collect::<anyhow::Result<_>>().map(Self::Listed)
+        let listed = config.routes.iter().map(route).collect::<anyhow::Result<_>>()?;
+
+        let requires_keys = config.has_only_exemptions();
+        let default = with_caller(layer.watch(metrics.watcher(DEFAULT_OPERATION)), &config.caller, config)?;
+        Ok(Self {
+            listed,
+            default: default.layer(proxy.clone()),
+            requires_keys,
+            refuses_unmatched: config.unmatched.is_some(),
+        })
     }
 
-    /// The service that protects a request; `None` if it matches no route.
+    /// Chooses what becomes of a request.
     ///
     /// # Errors
     /// The refusal of a request whose route depends on a cluster that does not answer.
-    pub(super) async fn choose(&self, request: &Parts) -> Result<Option<&Idempotency<Proxy>>, Problem> {
+    pub(super) async fn choose(&self, request: &Parts) -> Result<Choice<'_>, Problem> {
         let methods = methods_of(request);
-        let routes = match self {
-            Self::Listed(routes) => routes,
-            Self::Default { service, is_strict } => {
-                let is_covered =
-                    is_covered_by_default(&methods, *is_strict && request.headers.contains_key(KEY));
-                return Ok(is_covered.then_some(&**service));
-            }
-        };
-        if !methods.iter().any(|method| METHODS.contains(method)) {
-            return Ok(None);
+        let is_safe = methods.iter().all(Method::is_safe);
+        if is_safe && !self.listed.iter().any(|it| it.has_secret) {
+            return Ok(Choice::Pass);
         }
+
         let path = Spellings::of(request.uri.path());
-        let first_for = |methods: &[Method]| routes.iter().find(|it| it.target.matches(methods, &path));
-        let Some(first) = first_for(&methods) else { return Ok(None) };
-        let as_sent = routes.iter().find(|it| it.target.matches_as_sent(&request.method, &path));
+        match self.listed.iter().find(|it| applies(&it.target, it.key, &methods, &path)) {
+            Some(first) if first.key == KeyRule::Ignored => return Ok(Choice::Pass),
+            Some(first) => return self.protect(first, request, &methods, &path).await.map(Choice::Protect),
+            None => {}
+        }
+        if let Some(webhook) = self.listed.iter().find(|it| it.has_secret && it.target.matches_path(&path)) {
+            return Ok(Choice::Protect(&webhook.service));
+        }
+
+        // A client that sends a key expects protection, whatever the routes say.
+        let has_key = !is_safe && request.headers.contains_key(KEY);
+        let needs_key =
+            self.requires_keys && methods.iter().any(|it| [Method::POST, Method::PATCH].contains(it));
+        Ok(match (needs_key, has_key) {
+            (false, false) => Choice::Pass,
+            (false, true) if self.refuses_unmatched && !self.requires_keys => Choice::Unmatched,
+            _ => Choice::Protect(&self.default),
+        })
+    }
+
+    /// The service for a request that the route `first` is the first to match.
+    async fn protect<'a>(
+        &'a self,
+        first: &'a Route,
+        request: &Parts,
+        methods: &[Method],
+        path: &Spellings,
+    ) -> Result<&'a Idempotency<Proxy>, Problem> {
+        let routes = || self.listed.iter().filter(|it| it.key != KeyRule::Ignored);
+        let first_for = |methods: &[Method]| routes().find(|it| it.target.matches(methods, path));
+        let as_sent = routes().find(|it| it.target.matches_as_sent(&request.method, path));
         if let Some(earlier) = as_sent.filter(|it| it.operation != first.operation) {
             match earlier.service.has_key_of(request).await {
-                Ok(true) => return Ok(Some(&earlier.service)),
+                Ok(true) => return Ok(&earlier.service),
                 Err(problem) if first.unavailable == Unavailable::Refuse => return Err(problem),
                 Ok(false) | Err(_) => {}
             }
         }
         if first.key == KeyRule::Required {
-            return Ok(Some(&first.service));
+            return Ok(&first.service);
         }
         let each = METHODS.into_iter().filter(|it| methods.contains(it)).filter_map(|it| first_for(&[it]));
         let needs_key = each.chain(as_sent).any(|route| route.key == KeyRule::Required);
-        Ok(Some(if needs_key { &first.requiring_key } else { &first.service }))
+        Ok(if needs_key { &first.requiring_key } else { &first.service })
     }
 }
 
@@ -133,11 +168,9 @@ pub(super) fn methods_of(request: &Parts) -> Vec<Method> {
     methods
 }
 
-/// Whether a gateway without routes protects a request with these methods.
-pub(super) fn is_covered_by_default(methods: &[Method], covers_all_unsafe: bool) -> bool {
-    methods
-        .iter()
-        .any(|it| [Method::POST, Method::PATCH].contains(it) || (covers_all_unsafe && !it.is_safe()))
+/// Whether a route applies to a request.
+pub(super) fn applies(target: &Target, key: KeyRule, methods: &[Method], path: &Spellings) -> bool {
+    if key == KeyRule::Ignored { target.matches_only(methods, path) } else { target.matches(methods, path) }
 }
 
 fn size(bytes: u64) -> usize {
@@ -149,9 +182,15 @@ fn protect(
     route: &RouteConfig,
     config: &GatewayConfig,
 ) -> anyhow::Result<IdempotencyLayer> {
-    let rules = route.rules(config).map_err(|faults| anyhow!("route: {faults:?}"))?;
+    let rules = route.rules().map_err(|faults| anyhow!("route: {faults:?}"))?;
     // The route has already matched the method.
     let mut layer = layer.operation(&route.operation).methods(METHODS).route(rules);
+    if let Some(secret) = route.read_secret()? {
+        layer = layer.secret(secret);
+    }
+    if route.verified_by_proxy {
+        layer = layer.verified_by_proxy();
+    }
     if let Some(ms) = route.wait_ms {
         layer = layer.wait(Duration::from_millis(ms));
     }

@@ -19,14 +19,14 @@ keep_headers = ["x-request-id"]
 drop_headers = ["etag"]
 fingerprint_headers = ["api-version"]
 first_sent_from = "header:x-sent"
-shed_within_ms = 0
+wait_ms = 0
 outcomes = { 409 = "rejected" }
 
 [[route]]
 match = "POST /hooks/{id}"
 operation = "hooks"
 webhook = "github"
-on_failure = "retry"
+secret = "private"
 key_from = "path:id"
 caller="one"
 "#;
@@ -86,7 +86,7 @@ fn every_error_names_its_field() {
         ("etag", "Content-Encoding", "route[1].drop_headers"),
         ("etag", "X-Request-Id", "route[1].drop_headers"),
         ("api-version", "connection", "route[1].fingerprint_headers"),
-        ("shed_within_ms = 0", "shed_within_ms = 60001", "route[1].shed_within_ms"),
+        ("wait_ms = 0", "shed_within_ms = 0", "route[1].shed_within_ms"),
         ("header:x-sent", "now", "route[1].first_sent_from"),
         ("x-sent", "", "route[1].first_sent_from"),
         ("x-sent", "Cookie", "route[1].first_sent_from"),
@@ -95,8 +95,19 @@ fn every_error_names_its_field() {
         ("rejected", "refused", "route[1].outcomes"),
         ("caller = ", "leave_ms = 600001\ncaller = ", "leave_ms"),
         ("github", "gitlab", "route[2].webhook"),
-        ("webhook = \"github\"", "", "route[2].on_failure"),
-        ("on_failure = \"retry\"", "", "route[2].on_failure"),
+        ("webhook = \"github\"", "", "route[2].secret"),
+        ("secret = \"private\"", "", "route[2].secret"),
+        ("secret = \"private\"", "verified_by_proxy = false", "route[2].secret"),
+        ("private", "", "route[2].secret"),
+        ("key_from", "key = \"ignored\"\nkey_from", "route[2].key"),
+        ("key_from", "on_failure = \"ignore\"\nkey_from", "route[2].on_failure"),
+        ("wait_ms = 0", "on_failure = \"retry\"", "route[1].on_failure"),
+        ("wait_ms = 0", "verified_by_proxy = true", "route[1].verified_by_proxy"),
+        ("wait_ms = 0", "strict = false", "route[1].strict"),
+        ("caller = ", "strict = false\ncaller = ", "strict"),
+        ("caller = ", "shed_within_ms = 500\ncaller = ", "shed_within_ms"),
+        ("caller = ", "unmatched = \"pass\"\ncaller = ", "unmatched"),
+        ("POST /charges/{id}/refund", "POST /{*path}", "route[2].match"),
         ("operation = \"hooks\"", "", "route[2].operation"),
         ("payments.refund", "hooks", "route[2].operation"),
         ("caller=\"one\"", "", "route[2].caller"),
@@ -108,10 +119,10 @@ fn every_error_names_its_field() {
         ("caller = ", "wait_ms = 60001\ncaller = ", "wait_ms"),
         ("caller = ", "refusal = '{'\ncaller = ", "refusal"),
         ("caller = ", "refusal = '[\"code $reply\"]'\ncaller = ", "refusal"),
-        ("shed_within_ms = 0", "wait_ms = 60001", "route[1].wait_ms"),
-        ("shed_within_ms = 0", "request_bytes = 1073741824", "route[1].request_bytes"),
-        ("shed_within_ms = 0", "any_path = true", "route[1].any_path"),
-        ("shed_within_ms = 0", "keep_body = true", "route[1].keep_body"),
+        ("wait_ms = 0", "wait_ms = 60001", "route[1].wait_ms"),
+        ("wait_ms = 0", "request_bytes = 1073741824", "route[1].request_bytes"),
+        ("wait_ms = 0", "any_path = true", "route[1].any_path"),
+        ("wait_ms = 0", "keep_body = true", "route[1].keep_body"),
         ("path:id", "path:event", "route[2].key_from"),
         ("key_from", "only = [\"/at\"]\nkey_from", "route[2].only"),
     ] {
@@ -141,13 +152,18 @@ fn a_list_of_callers_requires_credentials_or_else_its_first_entry() {
 }
 
 #[test]
-fn with_strict_a_hidden_route_is_refused() {
-    let catch_all = "match = \"POST /{*path}\"";
-    let hiding = FILE.replace("match = \"POST /charges/{id}/refund\"", catch_all);
-    assert!(load(&hiding).unwrap().hiding(2).unwrap().contains("POST /{*path}"));
+fn the_safe_choices_are_valid() {
+    load(&format!("strict = true\nunmatched = \"refuse\"{}", FILE.replace("wait_ms = 0", "strict = true")))
+        .unwrap();
+    load(&FILE.replace("secret = \"private\"", "verified_by_proxy = true")).unwrap();
+}
 
-    let Err(ConfigError::Fields(errors)) = load(&format!("strict = true{hiding}")) else {
-        panic!("the configuration is not refused for a field");
-    };
-    assert!(errors.iter().any(|error| error.field == "route[2].match"));
+#[test]
+fn a_secret_may_be_in_the_environment_and_is_not_shown() {
+    assert!(!format!("{:?}", load(FILE).unwrap()).contains("private"));
+
+    let with_variable = |name: &str| load(&FILE.replace("private", &format!("env:{name}"))).unwrap();
+    assert_eq!(with_variable("PATH").routes[2].read_secret().unwrap(), std::env::var("PATH").ok());
+    let unset = with_variable("HAPAX_NO_SUCH_SECRET").check_secrets().unwrap_err();
+    assert!(unset.to_string().contains("HAPAX_NO_SUCH_SECRET"), "{unset}");
 }

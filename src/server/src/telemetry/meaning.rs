@@ -29,8 +29,6 @@ pub(super) fn other_revision(served: &Served<'_>, reply: &Reply) -> Option<u64> 
 /// What is counted of a middleware's request beside its calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Notable {
-    /// Its key was released with no other proof than this status.
-    StatusRelease(u16),
     /// This option names a member or a header that no request has had yet.
     UnseenPlace(&'static str),
 }

@@ -68,9 +68,7 @@ fn families(scraped: &str) -> String {
     }
     let rows = families.into_iter().map(|(name, family)| {
         // These series appear with their first increase, or with a port's first connection.
-        let is_partial = name == "hapax_gateway_would_refuse_total"
-            || name.ends_with("_connections")
-            || name.ends_with("_status_releases_total");
+        let is_partial = name == "hapax_gateway_would_refuse_total" || name.ends_with("_connections");
         let labels = family.labels.iter().map(|(label, values)| {
             match is_partial || OPEN_LABELS.contains(&label.as_str()) {
                 true => format!("`{label}`"),

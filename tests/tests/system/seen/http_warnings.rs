@@ -7,13 +7,10 @@ use axum::Router;
 use axum::http::StatusCode;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hapax_tests::ports::Ports;
-use hapax_tests::{Gateway, Spec, TestCluster, program, until};
+use hapax_tests::{Gateway, Spec, TestCluster, program};
 use serde_json::{Value, json};
-use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
-
-const LOG_TIMEOUT: Duration = Duration::from_secs(60);
 
 async fn claim(
     cluster: &TestCluster,
@@ -36,23 +33,21 @@ fn warns_of(answer: &Value, text: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_counts_releases_by_status_and_names_places_that_no_request_has() -> Result<()> {
+async fn a_node_counts_and_names_places_that_no_request_has() -> Result<()> {
     let cluster = node().await?;
     let route = json!({"key_from": "json:/id", "required": false, "only": ["/order", "/ammount"]});
     ensure!(warns_of(&claim(&cluster, &route, "/", json!({}), "without_key").await?, "json:/id"));
 
     let stated = json!({"status": 404, "headers": [["hapax-outcome", "release"]]});
-    for response in [json!({"status": 404}), json!({"status": 429}), stated] {
+    for _ in 0..3 {
         let grant =
             claim(&cluster, &route, "/", json!({"id": "a", "order": 1, "amount": 10}), "granted").await?;
         ensure!(warns_of(&grant, "/ammount") && !warns_of(&grant, "/order"), "{grant}");
-        end(&cluster, &route, &grant, response, "released").await?;
+        end(&cluster, &route, &grant, stated.clone(), "released").await?;
     }
     ensure!(claim(&cluster, &route, "/", json!({}), "without_key").await?["warnings"].is_null());
 
     let scrape = async || cluster.metrics(0).await;
-    counted(scrape, ("hapax_middleware_status_releases_total", &PAIR), "status", &[("404", 1), ("429", 1)])
-        .await?;
     counted(
         scrape,
         ("hapax_middleware_unseen_places_total", &PAIR),
@@ -71,22 +66,21 @@ async fn a_node_warns_of_a_webhook_at_two_paths_or_under_a_short_retention() -> 
     let grant = claim(&cluster, &route, "/a", json!({"id": "evt_1"}), "granted").await?;
     let ended = end(&cluster, &route, &grant, json!({"status": 200}), "completed").await?;
     ensure!(warns_of(&ended, "retention_max_ms"), "{ended}");
-    ensure!(warns_of(&claim(&cluster, &route, "/b", json!({"id": "evt_1"}), "replayed").await?, "any_path"));
+    ensure!(warns_of(&claim(&cluster, &route, "/b", json!({"id": "evt_1"}), "mismatch").await?, "any_path"));
 
     // A record without a path, as 0.2.0 wrote it, matches every path.
     let moving = json!({"webhook": "stripe", "on_failure": "retry", "any_path": true});
     let grant = claim(&cluster, &moving, "/a", json!({"id": "evt_2"}), "granted").await?;
     end(&cluster, &moving, &grant, json!({"status": 200}), "completed").await?;
-    let strict = json!({"webhook": "stripe", "on_failure": "retry", "strict": true});
-    ensure!(claim(&cluster, &strict, "/b", json!({"id": "evt_2"}), "replayed").await?["warnings"].is_null());
+    ensure!(claim(&cluster, &route, "/b", json!({"id": "evt_2"}), "replayed").await?["warnings"].is_null());
     cluster.finish()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_gateway_warns_unless_strict_is_chosen_and_refuses_in_the_format_of_its_backend() -> Result<()> {
+async fn a_gateway_refuses_in_the_format_of_its_backend() -> Result<()> {
     let cluster = node().await?;
     let listener = TcpListener::bind("127.0.0.1:0").await?;
-    let common = format!(
+    let config = format!(
         r#"backend = "http://{}"
            cluster = "{}"
            caller = "one"
@@ -99,35 +93,13 @@ async fn a_gateway_warns_unless_strict_is_chosen_and_refuses_in_the_format_of_it
         axum::serve(listener, Router::new().fallback(async || StatusCode::TOO_MANY_REQUESTS)).await
     });
 
-    for (name, choice, releases) in
-        [("unset", "", 2), ("lax", "strict = false", 2), ("strict", "strict = true", 0)]
-    {
-        let ports = Ports::take()?;
-        let [listen, metrics] = [0, 1].map(|n| format!("127.0.0.1:{}", ports.base() + n));
-        let config = format!("{common}\n{choice}");
-        let gateway =
-            Gateway::start(cluster.program(), &cluster.path(name), listen, metrics, &config).await?;
-        let send = async |method: &str| {
-            let head =
-                format!("{method} / HTTP/1.1\r\nhost: shop\r\nconnection: close\r\ncontent-length: 0\r\n");
-            exchange(gateway.at(), &format!("{head}idempotency-key: {name} {method}\r\n\r\n")).await
-        };
-
-        for method in ["POST", "PUT"] {
-            send(method).await?;
-            let retry = send(method).await?;
-            let is_in_doubt = retry.starts_with("HTTP/1.1 409") && retry.ends_with(r#"{"code":"in_doubt"}"#);
-            ensure!(is_in_doubt == (name == "strict"), "{name} {method}: {retry}");
-        }
-        let scrape = async || gateway.metrics().await;
-        counted(scrape, ("hapax_gateway_status_releases_total", &[]), "status", &[("429", releases)]).await?;
-
-        let log = until("the gateway's start to be logged", LOG_TIMEOUT, async || match gateway.tail() {
-            log if log.contains("serving") => Ok(log),
-            log => Err(log),
-        });
-        let log = log.await?;
-        ensure!(log.matches("`strict` is not set").count() == usize::from(name == "unset"), "{name}: {log}");
-    }
+    let ports = Ports::take()?;
+    let [listen, metrics] = [0, 1].map(|n| format!("127.0.0.1:{}", ports.base() + n));
+    let gateway =
+        Gateway::start(cluster.program(), &cluster.path("gateway"), listen, metrics, &config).await?;
+    let request = "POST / HTTP/1.1\r\nhost: shop\r\nconnection: close\r\ncontent-length: 0\r\nidempotency-key: k\r\n\r\n";
+    exchange(gateway.at(), request).await?;
+    let retry = exchange(gateway.at(), request).await?;
+    ensure!(retry.starts_with("HTTP/1.1 409") && retry.ends_with(r#"{"code":"in_doubt"}"#), "{retry}");
     cluster.finish()
 }

@@ -36,7 +36,7 @@ pub(super) fn fingerprint_of(request: &Parts, body: &[u8], members: &Members) ->
 }
 
 /// Removes the port: some clients send `shop:443`, others `shop`.
-pub(super) fn without_port(host: &[u8]) -> &[u8] {
+pub(crate) fn without_port(host: &[u8]) -> &[u8] {
     let digits = host.iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
     let name = &host[..host.len() - digits];
     name.strip_suffix(b":").unwrap_or(host)

@@ -14,6 +14,7 @@ mod multipart;
 mod tests;
 
 pub(crate) use body::decoded as decoded_body;
+pub(crate) use first::without_port;
 
 use super::{Place, method, parameters};
 use crate::digest::sha256;
@@ -217,11 +218,14 @@ fn headers_of(request: &Parts, names: &[HeaderName]) -> Chosen {
 }
 
 fn host_of(request: &Parts) -> Vec<u8> {
-    let host = match request.uri.authority() {
+    without_port(host_as_sent(request)).to_ascii_lowercase()
+}
+
+pub(crate) fn host_as_sent(request: &Parts) -> &[u8] {
+    match request.uri.authority() {
         Some(authority) => authority.as_str().as_bytes(),
         None => request.headers.get(HOST).map_or(&b""[..], HeaderValue::as_bytes),
-    };
-    first::without_port(host).to_ascii_lowercase()
+    }
 }
 
 /// The path with its escapes in one spelling. An escaped `/` or `;` stays data, and so differs from the delimiter.

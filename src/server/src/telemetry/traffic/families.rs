@@ -101,21 +101,13 @@ fn of_adoption(rows: &PairRows, families: &mut Families) {
 }
 
 fn of_notable(rows: &PairRows, families: &mut Families) {
-    let mut releases = Vec::new();
     let mut unseen = Vec::new();
     for row in rows {
-        for (notable, count) in &row.counts.notable {
-            let sample =
-                |label, value: &str| (of_pair(&row.label, Some((label, value))), count.shown() as f64);
-            match notable {
-                Notable::StatusRelease(status) => releases.push(sample("status", &status.to_string())),
-                Notable::UnseenPlace(option) => unseen.push(sample("option", option)),
-            }
+        for (Notable::UnseenPlace(option), count) in &row.counts.notable {
+            unseen.push((of_pair(&row.label, Some(("option", option))), count.shown() as f64));
         }
     }
 
-    let help = "Counts the keys of a middleware that were released with no other proof than the status of the response.";
-    families.labelled(Kind::Counter, "hapax_middleware_status_releases_total", help, releases.into_iter());
     let help = "Counts the requests of a middleware that has an option with a member or header that no request has \
                 had yet, such as a misspelt one.";
     families.labelled(Kind::Counter, "hapax_middleware_unseen_places_total", help, unseen.into_iter());

@@ -135,8 +135,7 @@ impl Rows {
         let mut rest = Row::<_, PairCounts>::new(others_of(OTHER));
         rest.counts.shadows = Some(OnDemand::at_once());
         rest.counts.keys = Some(OnDemand::at_once());
-        let notable =
-            Place::OPTIONS.map(Notable::UnseenPlace).into_iter().chain([Notable::StatusRelease(401)]);
+        let notable = Place::OPTIONS.map(Notable::UnseenPlace).into_iter();
         rest.counts.notable = notable.map(|it| (it, OnDemand::at_once())).collect();
         rest.counts.imports = Some(OnDemand::at_once());
         rest.counts.balance.insert(Entry::GRANTED, OnDemand::at_once());

@@ -72,15 +72,19 @@ mod long {
 
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "run by .ci/run full"]
-    async fn a_gateway_lacks_a_route_and_then_stops() -> Result<()> {
+    async fn a_gateway_passes_requests_unprotected_and_then_stops() -> Result<()> {
         let cluster = TestCluster::start(program!(), Spec::nodes(1).shards(1)).await?;
         let mut shop = Shop::start(&cluster).await?;
         let mut prometheus = Prometheus::start(&cluster, Some(&shop.metrics)).await?;
-        let (unprotected, down) = ([r#"HapaxGatewayUnprotected{outcome="unmatched"}"#], ["HapaxGatewayDown"]);
+        let unprotected = [r#"HapaxGatewayUnprotected{outcome="unprotected"}"#];
+        let down = ["HapaxGatewayDown"];
         prometheus.silent(&[unprotected, down].concat()).await?;
-        let unmatched = Load::requests(&shop.gateway, "/refunds");
+        cluster.kill(0)?;
+        let passing = Load::requests(&shop.gateway, "/refunds");
         prometheus.firing(&unprotected).await?;
-        drop(unmatched);
+        drop(passing);
+        cluster.launch(0)?;
+        cluster.ready(0).await?;
         prometheus.silent(&unprotected).await?;
 
         shop.gateway.stop().await?;

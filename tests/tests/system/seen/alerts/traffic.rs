@@ -148,7 +148,7 @@ impl Load {
     }
 }
 
-/// A gateway that protects `POST /charges`, and its backend.
+/// A gateway that protects `POST /charges`, and `POST /refunds` while the cluster answers; and its backend.
 pub(super) struct Shop {
     pub(super) gateway: Gateway,
     /// The address of the gateway's metrics.
@@ -162,7 +162,7 @@ impl Shop {
         let (listener, ports) = (TcpListener::bind("127.0.0.1:0").await?, Ports::take()?);
         let config = format!(
             "backend = \"http://{}\"\ncluster = \"{}\"\ncaller = \"one\"\n[[route]]\nmatch = \"POST /charges\"\n\
-             operation = \"payments.charge\"\n",
+             operation = \"payments.charge\"\n[[route]]\nmatch = \"POST /refunds\"\nunavailable = \"pass\"\n",
             listener.local_addr()?,
             cluster.seeds()
         );

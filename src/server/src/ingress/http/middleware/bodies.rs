@@ -154,16 +154,19 @@ objects! {
         /// Its body in base64; absent for a stream, or a body over 256 KiB.
         #[cfg_attr(test, schema(value_type = Option<String>))]
         body: Option<Base64>,
-        /// The time from the call of the handler to its status, ms.
+        /// Ignored.
+        #[expect(dead_code, reason = "a middleware of 0.3.0 sends it")]
         elapsed_ms: Option<u64>,
         /// Whether the framework made it of an exception.
         raised: Option<bool>,
-        /// Whether the work is known to have begun, as by the handler's own mark or checkpoint. No status releases then.
+        /// Whether the work is known to have begun, as by the handler's own mark, checkpoint or claim. Then neither a 401 with
+        /// `WWW-Authenticate` nor a redirect releases.
         begun: Option<bool>,
     }
     /// The options of a route, as in the gateway's configuration.
     HttpRoute {
-        /// Whether a key is released only on proof that nothing happened; default: false.
+        /// Ignored: a key is always released only on proof that nothing happened.
+        #[expect(dead_code, reason = "a middleware sends it for nodes of 0.3.0")]
         strict: Option<bool>,
         /// `header:NAME`, `json:/POINTER` or `form:NAME`; or a list of several of these and `path:NAME`.
         #[cfg_attr(test, schema(inline, value_type = Option<OneOrList>))]
@@ -174,7 +177,9 @@ objects! {
         required: Option<bool>,
         /// `stripe`, `github`, `shopify`, `standard`, `adyen`, `twilio` or `svix`.
         webhook: Option<String>,
-        /// For a webhook: `retry` or `in_doubt`.
+        /// For a webhook: the secret with which its sender signs. A claim is refused unless its request is signed with it.
+        secret: Option<String>,
+        /// For a webhook: `in_doubt` (the default) or `retry`.
         on_failure: Option<String>,
         /// For a webhook: whether an id at another path is the same event.
         any_path: Option<bool>,
@@ -192,7 +197,8 @@ objects! {
         drop_headers: Option<Vec<String>>,
         /// Outcomes by status.
         outcomes: Option<BTreeMap<String, String>>,
-        /// How soon a 503 or 408 must come to release the key, ms; default: 500.
+        /// Ignored.
+        #[expect(dead_code, reason = "a middleware of 0.3.0 sends it")]
         shed_within_ms: Option<u64>,
     }
 }
@@ -265,11 +271,15 @@ pub(super) fn route(options: Option<HttpRoute>, operation: &str) -> Result<Route
         keep_headers: &it.keep_headers.unwrap_or_default(),
         drop_headers: &it.drop_headers.unwrap_or_default(),
         outcomes: &it.outcomes.unwrap_or_default(),
-        shed_within_ms: it.shed_within_ms,
-        strict: it.strict,
+        shed_within_ms: None,
+        strict: None,
     };
-    options.route().map_err(|faults| match faults.into_iter().next().unwrap_or_default() {
+    let route = options.route().map_err(|faults| match faults.into_iter().next().unwrap_or_default() {
         ("operation", why) => invalid("operation", &why),
         (name, why) => invalid(&format!("route.{name}"), &why),
-    })
+    })?;
+    match &it.secret {
+        Some(secret) => route.with_secret(secret).map_err(|why| invalid("route.secret", why)),
+        None => Ok(route),
+    }
 }

@@ -15,9 +15,11 @@ const INLINE_BYTES_MAX: usize = 16 << 10;
 pub(super) type Identified = (Result<Option<Keyed>, Problem>, Route, Parts);
 
 /// The outer error is a fault of the call, and the inner one a malformed request. `reserved` is the memory of the call.
+/// With `now_ms`, the request's signature is checked first.
 pub(super) async fn identify(
     call: HttpClaim,
     reserved: Text,
+    now_ms: Option<u64>,
 ) -> Result<Result<Identified, Problem>, Refusal> {
     let route = bodies::route(call.route, &call.operation)?;
     let found =
@@ -30,7 +32,8 @@ pub(super) async fn identify(
     let is_slow = body.len() > INLINE_BYTES_MAX || request.headers.contains_key("content-encoding");
     let identify = move || {
         let _until_identified = reserved;
-        (route.keyed(&request, &body, found), route, request)
+        let verified = now_ms.map_or(Ok(()), |now_ms| route.verify(&request, &body, now_ms));
+        (verified.and_then(|()| route.keyed(&request, &body, found)), route, request)
     };
     let identified = if is_slow { aside(identify).await } else { Some(identify()) };
     identified.map(Ok).ok_or_else(|| Refusal::definite(ErrorCode::Unavailable, "the node is stopping"))

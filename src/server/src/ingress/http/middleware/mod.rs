@@ -31,7 +31,6 @@ use identify::identify;
 use messages::ReadyResponse;
 use serde::Serialize;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::time::Instant;
 #[cfg(test)]
 use utoipa::ToSchema;
@@ -223,7 +222,7 @@ async fn claim(
     let mut terms = call.take_terms();
     let stated_first_sent = call.first_sent.take();
     let resumable = call.mark.is_some();
-    let identified = match identify(call, reserved).await? {
+    let identified = match identify(call, reserved, Some(cluster.wall_ms())).await? {
         Ok(identified) => identified,
         Err(problem) => return Ok(refused(problem)),
     };
@@ -236,7 +235,7 @@ async fn claim(
     if let Some(presence) = presence {
         cluster.count_key(&tenant, &operation, presence);
     }
-    let (Keyed { key, print, context, fallback, places }, route, request) = match identified {
+    let (Keyed { key, print, dated, context, fallback, places }, route, request) = match identified {
         (Ok(Some(keyed)), route, request) => (keyed, route, request),
         (Ok(None), route, _) => {
             if cluster.may_use(&tenant, &operation) {
@@ -268,7 +267,8 @@ async fn claim(
     }
     let mut ask = terms.ask(Address::new(&tenant, &operation, &key), Some(print), &|| cluster.env.nonce())?;
     ask.mark = cluster.marks_until.is_some();
-    ask.resumable = resumable;
+    ask.resumable = resumable || route.retries_failures();
+    ask.dated = dated;
     let unseen = cluster.warn_of_unseen(&tenant, &operation, places);
     let step = route.claim(cluster, &ask, &context).await;
     log_warnings(&step, operation.as_str());
@@ -288,7 +288,8 @@ async fn release(
     let operation = Operation::new(&*call.operation)?;
     let nonce = shared_fields::nonce(call.nonce.as_deref().ok_or_else(|| invalid("nonce", "is missing"))?)?;
 
-    let answer = match identify(call, reserved).await? {
+    // The signature may have expired since the claim, and only its claimant knows the nonce.
+    let answer = match identify(call, reserved, None).await? {
         Ok((Ok(Some(keyed)), ..)) => {
             let ask =
                 Ask::GiveUp(GiveUpAsk { address: Address::new(&tenant, &operation, &keyed.key), nonce });
@@ -305,17 +306,11 @@ async fn end(cluster: &Cluster<'_>, call: HttpEnd) -> Result<Rendered, Refusal> 
     let address = shared_fields::address(tenant.as_deref(), &operation, (&key.0, key_encoding))?;
     let (token, route) = (shared_fields::token(&token)?, bodies::route(route, &operation)?);
     let context = Context::decode(&context).ok_or_else(|| invalid("context", "is not that of a grant"))?;
-    // Without a time, a 503 does not count as shed load.
-    let took = http.elapsed_ms.map_or(Duration::MAX, Duration::from_millis);
     let raised = http.raised.unwrap_or_default();
     let has_begun = http.begun.unwrap_or_default();
-    let handled = Handled { took, raised, has_begun, response: http.into_response()? };
+    let handled = Handled { raised, has_begun, response: http.into_response()? };
 
-    let Ended { outcome, released_by, step } =
-        route.end(cluster, (address.clone(), token), &context, handled).await;
-    if let Some(status) = released_by.filter(|_| step.answer.reply == Reply::Released) {
-        cluster.backend.count_notable(address.pair_bytes(), Notable::StatusRelease(status.as_u16()));
-    }
+    let Ended { outcome, step } = route.end(cluster, (address.clone(), token), &context, handled).await;
     log_warnings(&step, address.operation());
     Ok(render(step, HttpReply { outcome: Some(outcome), ..HttpReply::default() }))
 }
@@ -343,7 +338,7 @@ fn render_refusal(problem: Problem, count: impl FnOnce(&Refusal)) -> Rendered {
     )
 }
 
-/// A middleware of 0.2.0 does not log them.
+/// Operators read the node's log, and developers the middleware's.
 fn log_warnings(step: &Step, operation: &str) {
     for warning in &step.warnings {
         tracing::warn!(operation, "{warning}");
