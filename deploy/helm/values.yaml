@@ -121,6 +121,8 @@ gateway:
   # The gateway's file, as TOML; see docs/guides/gateway.md. It needs `backend` and `caller`. The chart
   # sets listen, metrics, cluster, security and leave_ms.
   config: ""
+  # Sources of environment variables, such as a Secret with a webhook's `env:NAME`.
+  envFrom: []
   # What the gateway may claim.
   scopes: ["*"]
   # The Service NAME-gateway. With another type than ClusterIP, the metrics move to NAME-gateway-monitor.

@@ -31,6 +31,7 @@ extraVolumeMounts: [{name: scratch, mountPath: /scratch}]
 podLabels: {team: payments}
 podAnnotations: {team: payments}
 gateway:
+  envFrom: [{secretRef: {name: webhooks}}]
   enabled: true
   service: {type: LoadBalancer, port: 8080, annotations: {team: payments}}
   config: |

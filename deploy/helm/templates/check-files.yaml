@@ -37,6 +37,9 @@ spec:
         - name: check
           {{- include "hapax.container" $ | nindent 10 }}
           args: {{ toJson $arguments }}
+          {{- if eq $check "check-gateway" }}
+          envFrom: {{- toYaml ($.Values.gateway.envFrom | default list) | nindent 12 }}
+          {{- end }}
           env:
             - {name: HAPAX_NODE_NAME, value: {{ $name }}-0}
             # Any directory on a disk that could be written to; nothing is.

@@ -28,6 +28,9 @@ spec:
         - name: gateway
           {{- include "hapax.container" . | nindent 10 }}
           args: [gateway, --config=/etc/hapax/config/gateway.toml]
+          {{- with .Values.gateway.envFrom }}
+          envFrom: {{- toYaml . | nindent 12 }}
+          {{- end }}
           ports:
             - {name: http, containerPort: 8080}
             - {name: monitor, containerPort: 7441}

@@ -41,6 +41,11 @@ async fn pay(cluster: &TestCluster, key: &str, options: &str) -> Result<Ran> {
 /// Starts the node again so many days after the test began: at most seven more than before, or it distrusts its clock.
 async fn restart_on_day(cluster: &TestCluster, day: i64) -> Result<()> {
     cluster.stop(0).await?;
+    // As after a reboot: only then does log time follow the wall clock at once.
+    fs::remove_file(cluster.data_dir(0).join("clocks")).or_else(|error| match error.kind() {
+        std::io::ErrorKind::NotFound => Ok(()),
+        _ => Err(error),
+    })?;
     cluster.order(0, |orders| orders.clock.offset_ms = day * 86_400_000)?;
     cluster.launch(0)?;
     cluster.ready(0).await?;

@@ -22,7 +22,7 @@ pub(super) struct Middleware {
     /// Say that all clients are one caller
     #[arg(long, group = "middleware", conflicts_with = "caller")]
     one_caller: bool,
-    /// Judge statuses with or without `strict`; default: true
+    /// Can only be true, which changes nothing
     #[arg(long, value_name = "BOOL", group = "middleware", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     strict: Option<bool>,
     /// Find the key in header:NAME, json:/POINTER, form:NAME, or path:COLUMN for a segment of --http; repeat it for a
@@ -32,7 +32,7 @@ pub(super) struct Middleware {
     /// Take the rows for the deliveries of this sender, such as stripe
     #[arg(long, value_name = "SENDER", group = "middleware")]
     webhook: Option<String>,
-    /// Say what follows a delivery that failed: retry or in_doubt
+    /// Say what follows a delivery that failed: in_doubt, the default, or retry
     #[arg(long, value_name = "WHAT", group = "middleware")]
     on_failure: Option<String>,
     /// Take a webhook's id at any path for the same event

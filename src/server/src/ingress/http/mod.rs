@@ -156,7 +156,7 @@ async fn answer(
         body::skip(request).await;
         return Ok(api.refuse(&refusal));
     }
-    if is_of_web_page(request.headers()) || (api.is_local && is_rebound(request.headers())) {
+    if is_of_web_page(request.headers()) || (api.is_local && monitor::is_rebound(request.headers())) {
         body::skip(request).await;
         return Ok(api.refuse(&Refusal::definite(ErrorCode::Forbidden, WEB_PAGE)));
     }
@@ -183,15 +183,6 @@ const WEB_PAGE: &str =
 /// local port.
 fn is_of_web_page(headers: &HeaderMap) -> bool {
     headers.contains_key(header::ORIGIN) || headers.contains_key("sec-fetch-site")
-}
-
-/// Whether the request names a public host. A web page can make its own host name resolve to this machine, and the
-/// browser then treats this port as the page's own server (DNS rebinding).
-fn is_rebound(headers: &HeaderMap) -> bool {
-    let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    let name = host.rsplit_once(':').map_or(host, |(name, _)| name).trim_end_matches('.');
-    let is_private = ["localhost", "internal", "local"].iter().any(|end| name.ends_with(&format!(".{end}")));
-    name.contains('.') && !is_private && name.parse::<std::net::Ipv4Addr>().is_err()
 }
 
 /// The paths.

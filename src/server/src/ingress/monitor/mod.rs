@@ -9,7 +9,7 @@ mod serve;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use serve::token;
+pub(crate) use serve::{is_rebound, token};
 
 use crate::telemetry::metrics::{Families, Metrics};
 use axum::Router;
