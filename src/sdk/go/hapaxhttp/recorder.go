@@ -209,9 +209,6 @@ func (rec *recorder) begin(status int) {
 	rec.response.Status, rec.response.Header = status, rec.header.Clone()
 	rec.late = rec.isLost()
 	rec.config.noteRouter()
-	if rec.isAcknowledged() {
-		rec.held.AssumeEffect()
-	}
 
 	switch {
 	case rec.late && status >= http.StatusBadRequest && rec.noEffect == "": // Cancellation also shows as 408 or 499.
@@ -228,6 +225,7 @@ func (rec *recorder) begin(status int) {
 
 // sendWhole ends the claim, and then sends the buffered response.
 func (rec *recorder) sendWhole() {
+	rec.noteSending()
 	if instead := rec.endClaim(true); instead != nil {
 		rec.phase = closed
 		respond(rec.w, rec.config.formatted(rec.request, instead))
@@ -238,6 +236,7 @@ func (rec *recorder) sendWhole() {
 
 // send sends what is buffered. Later writes go to the client.
 func (rec *recorder) send() {
+	rec.noteSending()
 	rec.phase = sending
 	header := rec.w.Header()
 	clear(header)

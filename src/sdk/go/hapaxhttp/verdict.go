@@ -52,9 +52,15 @@ func isUnrouted(handler http.Handler, r *http.Request) bool {
 // The methods below need rec.mu.
 
 // isAcknowledged reports whether the response tells a webhook's sender not to deliver the event again.
-// After a failure, only a doubt keeps that event from being lost.
 func (rec *recorder) isAcknowledged() bool {
 	return rec.route.Webhook != "" && rec.response.Status/100 == 2
+}
+
+// noteSending notes that the client will get the status. If that acknowledges an event, only a doubt keeps a failure from losing it.
+func (rec *recorder) noteSending() {
+	if rec.isAcknowledged() {
+		rec.held.AssumeEffect()
+	}
 }
 
 // noteLateStatus notes a status that comes after the first. As in net/http, the client does not get it.

@@ -25,6 +25,14 @@ func TestAnErrorWithAWebhooksSuccessLeavesDoubt(t *testing.T) {
 			then(w, r)
 		}
 	}
+	streams := func(then http.HandlerFunc) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "text/event-stream")
+			w.WriteHeader(http.StatusOK)
+			then(w, r)
+		}
+	}
+	panics := func(http.ResponseWriter, *http.Request) { panic("broken") }
 	failsFirst := func(err error) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			Fail(r.Context(), err)
@@ -35,13 +43,14 @@ func TestAnErrorWithAWebhooksSuccessLeavesDoubt(t *testing.T) {
 		handler http.HandlerFunc
 		want    hapax.State
 	}{
-		"Fail":             {acknowledged(crash), hapax.StateInDoubt},
-		"a second status":  {acknowledged(answer(500)), hapax.StateInDoubt},
-		"panic":            {acknowledged(func(http.ResponseWriter, *http.Request) { panic("broken") }), hapax.StateInDoubt},
-		"Goexit":           {acknowledged(func(http.ResponseWriter, *http.Request) { runtime.Goexit() }), hapax.StateInDoubt},
-		"before the 200":   {failsFirst(errBroken), hapax.StateInDoubt},
-		"nothing happened": {failsFirst(hapax.NothingHappened("closed")), hapax.StateInDoubt},
-		"without a 2xx":    {crash, hapax.StateOpen},
+		"Fail":                   {acknowledged(crash), hapax.StateInDoubt},
+		"a second status":        {acknowledged(answer(500)), hapax.StateInDoubt},
+		"a panic in a stream":    {streams(panics), hapax.StateInDoubt},
+		"Goexit in a stream":     {streams(func(http.ResponseWriter, *http.Request) { runtime.Goexit() }), hapax.StateInDoubt},
+		"a 2xx that is not sent": {acknowledged(panics), hapax.StateOpen},
+		"before the 200":         {failsFirst(errBroken), hapax.StateInDoubt},
+		"nothing happened":       {failsFirst(hapax.NothingHappened("closed")), hapax.StateInDoubt},
+		"without a 2xx":          {crash, hapax.StateOpen},
 	} {
 		c := testkit.Client(t, hapax.Config{})
 		handler := protect(c, test.handler, Webhook(Stripe, RetryOnFailure), Operation("hooks"), Verify(signed))
