@@ -139,8 +139,12 @@ final class BufferedResponse extends CommittingResponse {
     }
 
     /** An error handler cannot change a committed status. The client has no byte yet, and must not get that success. */
+    boolean mustWithdrawSuccess() {
+        return !isStream() && getStatus() < 400 && isCommitted() && !target.isCommitted();
+    }
+
     void withdrawSuccess() {
-        if (!isStream() && getStatus() < 400 && isCommitted() && !target.isCommitted()) {
+        if (mustWithdrawSuccess()) {
             restart();
             errorPage = new ErrorPage(SC_INTERNAL_SERVER_ERROR, null);
         }

@@ -58,7 +58,7 @@ final class Conclusion {
         } else if (isBeforeHandler() && !hasOutcome && (!isSuccess() || (thrown != null && route.webhook == null))) {
             lease.release("status " + response.getStatus() + " came before the handler");
         } else if (thrown != null && (progress.stage() == Stage.RETURNED || response.wasRestarted() || response.isStream())) {
-            endFailed(thrown, true, isSuccess());
+            endFailed(thrown, true, isSuccess() && !response.mustWithdrawSuccess());
             response.withdrawSuccess();
         } else if (thrown != null && !hasOutcome && matchedNoRoute(origin)) {
             lease.release("no route matched");

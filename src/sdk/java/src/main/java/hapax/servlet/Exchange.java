@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNullElse;
 
 import hapax.Answer;
 import hapax.Execution;
+import hapax.HapaxException;
 import hapax.Reply;
 import hapax.internal.Ending;
 import hapax.internal.Lease;
@@ -226,6 +227,9 @@ final class Exchange implements AsyncListener {
     /** The response turns out to be a stream. */
     void stream() throws IOException {
         if (!ended.get()) {
+            if (conclusion.isSuccess() && !markBeforeSuccess()) {
+                throw new IOException("the stream cannot begin, since the mark of " + lease + " is not set");
+            }
             lease.renewWithoutLimit();
             response.stream();
         }
@@ -268,16 +272,32 @@ final class Exchange implements AsyncListener {
             endsLater = status < 400 && (goesOn || outerRollback != null);
             if (!endsLater) {
                 return conclusion.end(described, status);
-            } else if (goesOn) {
+            }
+
+            boolean mayAnswer = !conclusion.isSuccess() || markBeforeSuccess();
+            if (goesOn) {
                 earlyAnswer = new EarlyAnswer(Thread.currentThread(), described, status);
             } else {
                 endLater(described, status);
             }
-            return Optional.empty();
+            return mayAnswer ? Optional.empty() : Optional.of(Refusals.formatted(Refusals.UNAVAILABLE, route.refusal));
         } finally {
             if (!endsLater) {
                 lease.stop();
             }
+        }
+    }
+
+    /** A sender that has got a 2xx does not deliver again, so a crash after it must leave doubt. Returns whether it would. */
+    private boolean markBeforeSuccess() {
+        try {
+            if (route.onFailure == OnFailure.RETRY) {
+                lease.mark();
+            }
+            return true;
+        } catch (HapaxException e) {
+            Log.warning("the 2xx of " + lease + " is withheld: " + e.getMessage());
+            return false;
         }
     }
 
@@ -286,7 +306,7 @@ final class Exchange implements AsyncListener {
         if (response.isCancelled()) {
             finish();
         } else if (ended.compareAndSet(false, true)) {
-            conclusion.endFailed(thrown, response.hasBegun(), response.hasBegun() && conclusion.isSuccess());
+            conclusion.endFailed(thrown, response.hasBegun(), response.isStream() && conclusion.isSuccess());
             response.discard();
         }
     }

@@ -2,6 +2,7 @@ package hapax.servlet;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import hapax.Key;
 import hapax.Row;
@@ -67,7 +68,9 @@ class AfterTheAnswerTest extends InTomcat {
         for (String target : List.of("/?fails", "/")) {
             String id = "e" + target.length();
             assertEquals(200, post(target, "application/json", "{\"id\": \"" + id + "\"}").statusCode());
+            boolean isMarked = client.call(Verb.GET, "hook", Key.of(id), Map.of()).flag("marked");
             answered.release();
+            assertTrue(isMarked, "a crash would free the key of an event that its sender does not deliver again");
             var record = client.call(Verb.GET, "hook", Key.of(id), Map.of("wait_ms", 30_000));
             assertEquals(target.equals("/") ? "completed" : "in_doubt", record.text("state").orElseThrow());
         }
