@@ -111,5 +111,4 @@ def ninja():
         api.post(name, url_name=name, operation_id=f"place{number}")(lambda request: place(request))
     api.post("/streamed/orders")(lambda request: stream(request))
     urlpatterns.append(path("", api.urls))
-    settings.HAPAX = {**faulty.OPTIONS, "routes": {f"api:{name}": it for name, it in faulty.OPTIONS["routes"].items()}}
     return get_wsgi_application()
