@@ -256,6 +256,9 @@ impl Client {
         mut claim: ClaimRequest,
         in_doubt: &mut bool,
     ) -> Result<Replied<Reply>, Error> {
+        #[cfg(feature = "tower")]
+        crate::layer::note_claim();
+
         // All copies come from this process: a forked one must not be granted the same claim.
         let inner = self.inner();
         if claim.is_dated_by_key {

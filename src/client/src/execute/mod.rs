@@ -180,6 +180,13 @@ impl Execute {
         self
     }
 
+    /// A time that the request itself shows.
+    #[cfg(feature = "tower")]
+    pub(crate) fn dated(mut self, dated: Option<hapax_core::Dated>) -> Self {
+        self.claim.dated = dated;
+        self
+    }
+
     /// Stores the mark before the work is called, usually with the claim. This is the default.
     pub fn mark_with_claim(mut self) -> Self {
         self.marks_first = true;

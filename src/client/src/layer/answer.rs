@@ -2,6 +2,7 @@
 
 use super::Settings;
 use super::body::{AnswerBody, Body, read_answer};
+use super::inner_claims::InnerClaims;
 use super::memory::Share;
 use super::stream::Stream;
 use crate::env::Instant;
@@ -17,6 +18,7 @@ use http::{Response, StatusCode};
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Call<'a> {
     pub(super) execution: &'a Execution,
+    pub(super) inner_claims: &'a InnerClaims,
     /// A response still incomplete at this time is a stream, and its client must not wait for its end.
     pub(super) until: Instant,
     /// Whether the request was gRPC-Web.
@@ -42,7 +44,7 @@ pub(super) async fn read(answer: Response<Body>, settings: &Settings, share: Sha
             status: parts.status,
             headers: &parts.headers,
             stated,
-            has_begun: call.execution.has_begun(),
+            has_begun: call.execution.has_begun() || call.inner_claims.are_any(),
             whole,
             is_grpc: call.is_grpc,
         })

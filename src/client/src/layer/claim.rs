@@ -13,7 +13,7 @@ use crate::reply::ClaimReply;
 use axum::extract::MatchedPath;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use hapax_core::{Address, LogTime, Reply, Trace, TraceParent};
+use hapax_core::{Address, Dated, LogTime, Reply, Trace, TraceParent};
 use http::request::Parts;
 use http::{Request, Response, StatusCode};
 use std::convert::Infallible;
@@ -80,7 +80,8 @@ impl Claim {
         first_sent: Option<LogTime>,
     ) -> Result<Decision<Box<OwnClaim>>, Error> {
         let Self { address, redirect, .. } = self;
-        let claimant = Local { claim: self, client, settings, first_sent };
+        let dated = settings.route.dated(request.body());
+        let claimant = Local { claim: self, client, settings, first_sent, dated };
         let deciding =
             Deciding { calls: client, claimant: &claimant, route: &settings.route, address, redirect };
         let mut warnings = Vec::new();
@@ -115,12 +116,14 @@ struct Local<'a> {
     client: &'a Client,
     settings: &'a Settings,
     first_sent: Option<LogTime>,
+    dated: Option<Dated>,
 }
 
 impl Local<'_> {
     fn execute(&self) -> Execute {
         let Claim { address, print, trace, .. } = self.claim;
-        let mut execute = self.client.execute(address.clone(), print.clone()).lease(LEASE_TIMEOUT);
+        let mut execute =
+            self.client.execute(address.clone(), print.clone()).lease(LEASE_TIMEOUT).dated(self.dated);
 
         if self.settings.route.retries_failures() {
             execute = execute.manual_mark();

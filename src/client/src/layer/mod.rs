@@ -57,6 +57,7 @@ mod body;
 pub mod caller;
 mod calls;
 mod claim;
+mod inner_claims;
 mod memory;
 mod origins;
 mod refusal;
@@ -74,6 +75,7 @@ pub use crate::http_rules::method::overrides as method_overrides;
 pub use crate::http_rules::webhook::{OnFailure, Webhook};
 pub use crate::http_rules::{KeyPresence, Outcome, Problem};
 pub use body::{Body, BoxError};
+pub(crate) use inner_claims::note_claim;
 pub use origins::Origins;
 #[doc(hidden)]
 pub use refusal::reformat;

@@ -3,6 +3,7 @@
 use super::Settings;
 use super::answer::{self, Call, Read};
 use super::body::Body;
+use super::inner_claims::InnerClaims;
 use super::memory::Share;
 use super::report::{Handled, Reporter};
 use super::stream::{Stream, StreamEnd};
@@ -66,14 +67,21 @@ where
     request.extensions_mut().insert(execution.clone());
     let env = settings.client.env();
     let (begun, is_grpc) = (env.now(), grpc::expects_status(request.headers()));
+    let inner_claims = &InnerClaims::default();
     let answering = async {
         let answer = inner(request).await?;
         // The claim must be completed while the client still waits. If the client has given up, only the record waits.
         let in_time = env::after(begun, settings.answer_within / 10 * 9);
         let until = if env.now() < in_time { in_time } else { env::after(begun, settings.give_up) };
-        Ok(answer::read(answer, settings, share, Call { execution: &execution, until, is_grpc }).await)
+        Ok(answer::read(
+            answer,
+            settings,
+            share,
+            Call { execution: &execution, inner_claims, until, is_grpc },
+        )
+        .await)
     };
-    let answered = env::by(env::after(begun, settings.give_up), answering).await;
+    let answered = env::by(env::after(begun, settings.give_up), inner_claims.watch(answering)).await;
     report.served(env.now().saturating_duration_since(begun));
 
     let (answer, mut ending, stream) = match answered {

@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use futures_util::future::join_all;
 use hapax_client::layer::{IdempotencyLayer, OnFailure, Origins, Outcome, Webhook, caller};
-use hapax_client::{Fields, Finding};
+use hapax_client::{ClaimRequest, Dated, Fields, Finding, LogTime};
 use hapax_core::Ask;
 use hapax_core::{Mode, Policy, PolicyTable};
 use parking_lot::Mutex;
@@ -129,6 +129,41 @@ async fn only_grpc_over_http_2_needs_no_key() {
         let answer = shop.ask(request.body("".into()).expect("a request")).await;
         assert_eq!(answer.status, status, "{version:?} {content_type}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_challenge_does_not_release_after_the_handler_has_made_a_claim() {
+    for (makes_claim, runs) in [(false, 2), (true, 1)] {
+        let bank = World::new(1, 1, sound()).default_client().await;
+        let answer = move |_| {
+            let bank = bank.clone();
+            async move {
+                if makes_claim {
+                    let fee = hapax_client::address("shop", "fees", "k").expect("an address");
+                    bank.claim(ClaimRequest::new(fee).fingerprint(hapax_client::fingerprint::bytes(b"fee")))
+                        .await
+                        .expect("a reply");
+                }
+                (StatusCode::UNAUTHORIZED, [("www-authenticate", "Bearer")]).into_response()
+            }
+        };
+        let shop = Shop::over(sound(), identity, answer).await;
+        for _first_and_retry in 0..2 {
+            assert_eq!(shop.send(&KEYED, "order").await.status, 401);
+        }
+        assert_eq!(shop.runs(), runs);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_event_of_stripe_is_claimed_with_its_own_time() {
+    let shop =
+        creating(|layer| layer.webhook(Webhook::Stripe, OnFailure::default()).verified_by_proxy()).await;
+    assert_eq!(post(&shop, "/", &[], r#"{"id": "evt_1", "created": 1645557742}"#).await.status, 201);
+
+    let created = Some(Dated::Created(LogTime(1_645_557_742_000)));
+    let is_dated = |seen: &Seen| matches!(&seen.request.ask, Ask::Claim(claim) if claim.dated == created);
+    assert!(shop.world.calls().iter().any(is_dated));
 }
 
 #[tokio::test(start_paused = true)]
