@@ -1,6 +1,6 @@
 //! Which calls carry which trace.
 
-use crate::holder::{execute, hold, holding, verbs};
+use crate::holder::{execute, holding, verbs};
 use crate::world::{Act, World};
 use hapax_client::{ClaimRequest, Ending, Execute, Trace, TraceParent, address};
 use hapax_core::Ask;
