@@ -150,7 +150,13 @@ class Stored(unittest.TestCase):
             write_configs(Path(directory), 1, stored.POLICIES)
             with serving(TODAY.program, Path(directory), env) as cluster:
                 run(TODAY.program, "import", file, env=cluster.env)
-                self.assertEqual(list(stored.differences(then, stored.exported(stored.export(cluster)))), [])
+                now = stored.exported(stored.export(cluster))
+
+        # An import may remember a key for longer: the memory counts from then.
+        for key, record in then.items():
+            if record.get("forgotten_at_ms") and key in now:
+                self.assertGreaterEqual(now[key]["forgotten_at_ms"], record.pop("forgotten_at_ms"), key)
+        self.assertEqual(list(stored.differences(then, now)), [])
 
     def test_a_region_route_of_7543b62c_with_a_gap_and_a_conflict(self) -> None:
         self.assert_fails_over(COMPAT / "7543b62c")

@@ -6,9 +6,14 @@ A name stands for every line that begins with it."""
 FLAGS: set[str] = set()
 METRICS: set[str] = set()
 #: Members of JSON answers, as in `names/members.txt`.
-MEMBERS: set[str] = set()
+MEMBERS = {
+    # An import leaves out no old row, and so has no warning.
+    f"cli {answer} {member}"
+    for answer in ("import", "import-again", "import-differs", "import-dry-run", "import-export")
+    for member in (".too_old", ".warnings")
+}
 #: Configuration keys that are gone, or have another default.
-VALUES = {"timing.founding_ms", "security.open: false became true"}
+VALUES = {"timing.founding_ms", "security.open: false became true", ".shed_within_ms is gone", ".unmatched is gone"}
 #: The configuration files that need a step of the upgrade, each with a part of the error that names it.
 REFUSED_FILES = {
     "node-every-field.toml": "timing.founding_ms: remove it",

@@ -55,9 +55,10 @@ def built(release: Release, language: str) -> Command:
             tools.build("go", "build", cwd=directory)
             tools.build("go", "vet", cwd=directory)
         elif language == "spring":
-            # Spring finds the starter's configuration by its name, so all of it is compiled.
+            # The classes for Spring are loaded by their names, so they are listed here.
+            loaded = (*sdk.glob("starter/src/main/java/**/*.java"), *sdk.glob("src/main/java/**/spring/*.java"))
             paths = ("-cp", tools.jars(sdk / "starter/pom.xml"), "-sourcepath", sdk / "src/main/java", "-d", directory)
-            tools.build(*tools.JAVAC, "-parameters", *paths, *sdk.glob("starter/src/main/java/**/*.java"), source)
+            tools.build(*tools.JAVAC, "-parameters", *paths, *loaded, source)
         elif language == "java":
             paths = ("-cp", tools.jars(), "-sourcepath", sdk / "src/main/java", "-d", directory)
             tools.build(*tools.JAVAC, *tools.JAVA_LINTS, *paths, source)

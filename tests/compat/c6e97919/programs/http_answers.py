@@ -106,7 +106,7 @@ for key, status in (("paid", 201), ("busy", 429), ("lost", 504)):
     grant = call(f"http-{key}-granted", "http/claim", None, http=request(key), lease_ms=600000, route={"strict": True})
     call(f"http-{key}-in-flight", "http/claim", None, http=request(key))
     ending = response | {"status": status, "elapsed_ms": 1}
-    call(f"http-{key}-end", "http/end", key, token=grant["token"], context=grant["context"], http=ending)
+    call(f"http-{key}-end", "http/end", key, token=grant["token"], context=grant["context"], http=ending, route={"strict": True})
     call(f"http-{key}-retry", "http/claim", None, http=request(key))
 call("http-resolved", "http/resolve", "lost", token=grant["token"], reason="seen", http=response)
 call("http-mismatch", "http/claim", None, http=request("paid", "/refunds"))
