@@ -162,6 +162,7 @@ fn claim(key: u64) -> Command {
         forgotten_at: None,
         dated: None,
         lacks_id: false,
+        gaps: None,
     };
     command(key, Verb::Claim(claim))
 }

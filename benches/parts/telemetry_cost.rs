@@ -125,6 +125,7 @@ fn claim(random: u64) -> Result<Claim> {
         forgotten_at: None,
         dated: None,
         lacks_id: false,
+        gaps: None,
     })
 }
 

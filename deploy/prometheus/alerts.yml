@@ -172,6 +172,15 @@ groups:
           runbook: docs/runbooks/claim-in-doubt.md
           runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}/claim-in-doubt.md{{ end }}"
 
+      - alert: HapaxGapOpen
+        expr: max by (job) (last_over_time(hapax_gaps_open[1m])) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.job }} may have lost records, and keys without a date wait"
+          action: "Run `hapax status`. Bring a failed region back, or import the lost period and run `hapax gap close`."
+          runbook: docs/runbooks/gap-open.md
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}/gap-open.md{{ end }}"
+
       - alert: HapaxSyncSlow
         expr: hapax:log_sync_duration_seconds:p99 > 0.1
         for: 5m

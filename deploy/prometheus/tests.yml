@@ -1193,6 +1193,25 @@ tests:
       - {alertname: HapaxRegionVoterDown, eval_time: 8m, exp_alerts: []}
       - {alertname: HapaxRegionClockSkew, eval_time: 8m, exp_alerts: []}
 
+  - name: a gap pages once for all nodes, until it is closed
+    interval: 15s
+    input_series:
+      - {series: 'hapax_gaps_open{job="hapax", instance="a"}', values: "0x8 1x12 0x20"}
+      - {series: 'hapax_gaps_open{job="hapax", instance="b"}', values: "0x8 1x12 0x20"}
+    external_labels: {runbooks: "https://docs.example.com"}
+    alert_rule_test:
+      - {alertname: HapaxGapOpen, eval_time: 1m, exp_alerts: []}
+      - alertname: HapaxGapOpen
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax}
+            exp_annotations:
+              summary: "hapax may have lost records, and keys without a date wait"
+              action: "Run `hapax status`. Bring a failed region back, or import the lost period and run `hapax gap close`."
+              runbook: docs/runbooks/gap-open.md
+              runbook_url: https://docs.example.com/gap-open.md
+      - {alertname: HapaxGapOpen, eval_time: 7m, exp_alerts: []}
+
   - name: one target vanishes, and then all
     interval: 1m
     input_series:

@@ -59,11 +59,16 @@ export const tests = {
     assert.deepEqual(await tab.texts("#routes"), []);
     const following = route({ route: "*", role: "standby", home: "<b id=made>", lag_ms: 40, gap_end_ms: null, conflicts: 2, voters: [] });
     const regions = { region: "eu", routes: [route(), following], lasting_gaps: [{ prefix: "old", end_ms: 1 }] };
-    mock.answer = always(healthy({ regions }));
-    await tab.shows("#routes tbody tr:first-child", /^acmehomeeuus silentap–open, to [\d:]{8}3120$/);
-    assert.match(await tab.text("#routes tbody tr:last-child"), /^\*standby<b id=made>usap40\sms–3122$/);
+    mock.answer = always(healthy({
+      regions,
+      undated: [{ route: "acme", grants: 9, undated: 7 }],
+      gaps: [{ tenants: "acme", source: "region", since_ms: null, end_ms: 1, is_open: true }],
+    }));
+    await tab.shows("#routes tbody tr:first-child", /^acmehomeeuus silentap–open, to [\d:]{8}7 of 93120$/);
+    assert.match(await tab.text("#routes tbody tr:last-child"), /^\*standby<b id=made>usap40\sms––3122$/);
     assert.equal(await tab.text("#routes .command code"), "hapax region conflicts '*'");
-    assert.match(await tab.text("#routes .notice"), /cannot be closed: requests of old/);
+    assert.equal(await tab.text("#gaps .command code"), "hapax gap close 'acme' --imported --reason TEXT");
+    assert.match(await tab.text("#routes .notice"), /No region can close a gap: requests of old/);
     await tab.assertAccessible();
     await tab.assertFits(320);
     mock.answer = always(healthy({ regions_error: "no leader" }));

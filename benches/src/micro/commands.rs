@@ -88,6 +88,7 @@ fn claim_under(call: u64, terms: Terms) -> Claim {
         forgotten_at: None,
         dated: None,
         lacks_id: false,
+        gaps: None,
     }
 }
 

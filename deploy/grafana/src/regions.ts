@@ -119,8 +119,8 @@ const gaps = [
     queries: [[rate("gap_claims", "route, reply"), "{{route}} {{reply}}"]],
   }),
   graph({
-    title: "Grants without first_sent",
-    description: "While a gap is open, each of these may be a second run.",
+    title: "Grants without a date",
+    description: "In a gap that is accepted or only assumed, each of these may be a second run.",
     unit: "cps",
     empty: "none",
     queries: [[rate("undated_grants", "route"), "{{route}}"]],

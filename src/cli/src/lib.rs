@@ -29,7 +29,7 @@ mod session;
 mod survey;
 mod watcher;
 
-pub use commands::{definition, recover_all};
+pub use commands::{close_gaps, definition, recover_all};
 
 use exit::Exit;
 use hapax_server::node::World;

@@ -1,18 +1,25 @@
-//! Asks the HTTP port of a node or gateway whether it is alive, or ready.
+//! Asks the HTTP port of a node or gateway whether it is alive, or ready; and a client port whose it is.
 //!
 //! Contract: only the status 200 counts as yes.
 
-use hapax_tls::{Port, Tls};
+use hapax_client::{Client, ClientConfig};
+use hapax_tls::{Identity, Port, Tls};
+use hapax_wire::ClusterId;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme};
+use rustls::{DigitallySignedStruct, SignatureScheme};
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 /// The maximum size of an answer.
 const ANSWER_BYTES_MAX: u64 = 16 * 1024;
+
+/// How long a port may take for each step of showing its cluster.
+const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How to talk to the port.
 #[derive(Clone, Copy)]
@@ -60,6 +67,24 @@ pub(crate) async fn ask(address: &str, path: &str, transport: Transport<'_>) -> 
     judge(&asked.await.map_err(|error| No::Unanswered(error.to_string()))?)
 }
 
+/// Whether a node of this cluster answers at a client address. It needs no certificate: with TLS, the node's names its cluster.
+pub(crate) async fn is_node_of(address: &str, cluster: ClusterId) -> bool {
+    let Ok(Ok(stream)) = timeout(IDENTIFY_TIMEOUT, hapax_tls::connect(address)).await else { return false };
+    let certified = async {
+        let name = ServerName::try_from("node.hapax.invalid").ok()?;
+        let stream = unchecked().ok()?.connect(name, stream).await.ok()?;
+        Identity::of(stream.get_ref().1.peer_certificates()?.first()?)
+    };
+    if let Ok(Some(identity)) = timeout(IDENTIFY_TIMEOUT, certified).await {
+        return identity.cluster == cluster.0;
+    }
+
+    let mut config = ClientConfig::new([address.to_owned()]);
+    config.cluster = Some(cluster);
+    config.timeout = IDENTIFY_TIMEOUT;
+    Box::pin(Client::connect(config)).await.is_ok()
+}
+
 async fn get(mut stream: impl AsyncRead + AsyncWrite + Unpin, path: &str) -> io::Result<String> {
     let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;
@@ -83,12 +108,13 @@ fn judge(answer: &str) -> Result<(), No> {
 }
 
 fn unchecked() -> io::Result<TlsConnector> {
-    let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .with_protocol_versions(&[&rustls::version::TLS13])
-        .map_err(io::Error::other)?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(AnyServer))
-        .with_no_client_auth();
+    let config =
+        rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+            .with_protocol_versions(&[&rustls::version::TLS13])
+            .map_err(io::Error::other)?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(AnyServer))
+            .with_no_client_auth();
     Ok(TlsConnector::from(Arc::new(config)))
 }
 

@@ -12,7 +12,7 @@ use crate::nonce::Nonce;
 use crate::outcome::Outcome;
 use crate::policy::{OnGap, Terms};
 use crate::record::Record;
-use crate::regions::RegionVerb;
+use crate::regions::{KnownGaps, RegionVerb};
 use crate::revision::Revision;
 use crate::seen_doubt::IfUnchanged;
 use crate::split::SplitVerb;
@@ -30,7 +30,7 @@ use bincode::{Decode, Encode};
 /// | 2 | a released key takes a corrected request; a late retry renews the memory; omitted results; a release that says "unknown"; corrections of a resolution |
 /// | 3 | the [exact form](crate::forms) of a request decides; a released key takes a corrected request also after a mark; a record keeps the reason of a release, and [notes](crate::protect) that its value was protected; [revisions](crate::revision); imports; the mark within a claim, and giving it up; [routes](crate::regions) |
 /// | 4 | a dated claim is remembered until it is too old, and is too old once an earlier policy may have forgotten it; a holder may complete after a verdict has released its claim; an erased doubt stays listed; under a route, no outcome and no run of a conflict is dropped unseen; the steps of a [split](crate::split) |
-/// | 5 | a claim that says nothing about the mark lapses into doubt; the digests of a request's types decide; a new key that [lacks its id](crate::missing_id) is refused; a claim may be [dated](crate::Dated) otherwise than by `first_sent` |
+/// | 5 | a claim that says nothing about the mark lapses into doubt; the digests of a request's types decide; a new key that [lacks its id](crate::missing_id) is refused; a claim may be [dated](crate::Dated) otherwise than by `first_sent`; every [loss of records](crate::regions::losses) is a gap, which stops undated claims until it is closed; an import replaces a gap's doubt |
 ///
 /// Replicas of different versions must derive the same record from the same entry, byte for byte. A changed rule
 /// therefore applies only from its own format on, older commands keep their old behaviour for ever, and a leader
@@ -98,6 +98,7 @@ tagged!(Verb {
     11 => GiveUp(Nonce), 12 => Region(RegionVerb), 15 => Split(Box<SplitVerb>),
     16 => ResolveSeen(Box<IfUnchanged<Resolve>>),
 } extended {
+    19 => Claim(Claim).gaps + lacks_id + dated + forgotten_at + on_gap + mark + revision,
     18 => Claim(Claim).lacks_id + dated + forgotten_at + on_gap + mark + revision,
     17 => Claim(Claim).dated + forgotten_at + on_gap + mark + revision,
     14 => Claim(Claim).forgotten_at + on_gap + mark + revision, 13 => Claim(Claim).on_gap + mark + revision,
@@ -126,6 +127,7 @@ impl Verb {
     pub fn format(&self) -> u8 {
         match self {
             Self::Claim(Claim { dated: Some(_), .. } | Claim { lacks_id: true, .. }) => 5,
+            Self::Claim(Claim { gaps: Some(_), .. }) => crate::regions::losses::FORMAT,
             Self::Claim(Claim { revision: Some(_), .. } | Claim { mark: true, .. }) => 3,
             Self::Claim(Claim { forgotten_at: Some(_), .. }) | Self::ResolveSeen(_) => 4,
             Self::Claim(Claim { on_gap: Some(_), .. }) | Self::Import(_) | Self::GiveUp(_) => 3,
@@ -178,10 +180,12 @@ pub struct Claim {
     pub dated: Option<Dated>,
     /// Whether its key [lacks its id](crate::missing_id), and so must not get a new record.
     pub lacks_id: bool,
+    /// What the leader knows of the gaps over its address, if there may be any.
+    pub gaps: Option<Box<KnownGaps>>,
 }
 fields_except!(Claim {
     fingerprint, fields, nonce, lease_ms, first_sent, label, trace, value, name_fields, terms,
-} revision, mark, on_gap, forgotten_at, dated, lacks_id);
+} revision, mark, on_gap, forgotten_at, dated, lacks_id, gaps);
 
 /// A renewal.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -130,7 +130,7 @@ pub struct Refusal {
     /// A description for people; never contains any of a payload.
     pub text: String,
     /// The field at fault, for [`ErrorCode::Invalid`] and [`ErrorCode::TooLarge`]. For
-    /// [`ErrorCode::Unavailable`], `gap` or `conflict` if only this key is held back, since it may have run in another region.
+    /// [`ErrorCode::Unavailable`], `gap` or `conflict` if only this key is held back, since it may have run in a gap or in another region.
     pub field: Option<String>,
     /// The leader, for [`ErrorCode::NotLeader`].
     pub hint: Option<LeaderHint>,

@@ -58,7 +58,7 @@ pub enum FingerprintRule {
 }
 tagged!(FingerprintRule { 1 => Required, 2 => Optional });
 
-/// What a claim gets that may have run in the gap of a route.
+/// What a claim gets that may have run in a gap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OnGap {
@@ -66,7 +66,7 @@ pub enum OnGap {
     InDoubt,
     /// It is refused as `unavailable` until the gap closes.
     Refuse,
-    /// It is granted as the takeover of a marked attempt.
+    /// It is granted as the takeover of a marked attempt, and no claim without a date waits.
     Grant,
 }
 tagged!(OnGap { 1 => InDoubt, 2 => Refuse, 3 => Grant });
@@ -75,7 +75,7 @@ tagged!(OnGap { 1 => InDoubt, 2 => Refuse, 3 => Grant });
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FirstSentRule {
-    /// A claim without it may run twice over a gap.
+    /// A claim without it, and without a time in its key, waits while a gap is open.
     #[default]
     Optional,
     /// A claim without it is invalid.
@@ -123,7 +123,7 @@ pub struct Policy {
     pub max_inflight: Option<u64>,
     /// The maximum number of records in the whole cluster, approximate.
     pub max_records: Option<u64>,
-    /// What a claim gets that may have run in the gap of a route. The default is `grant` under `always_takeover`,
+    /// What a claim gets that may have run in a gap. The default is `grant` under `always_takeover`,
     /// otherwise `in_doubt`.
     pub on_gap: Option<OnGap>,
     /// Whether a claim must say when it was first sent.

@@ -178,6 +178,7 @@ fn claim(ask: &ClaimAsk, fingerprint: Fingerprint, policy: &Policy, format: u8) 
         forgotten_at: ask.first_sent.filter(|_| ask.is_lasting).map(usual_end),
         dated: ask.dated,
         lacks_id: format >= 5 && lacks_id(ask.address.key()),
+        gaps: None,
     }
 }
 

@@ -6,7 +6,7 @@
 //! index.
 
 use crate::access::ReadRights;
-use crate::command::{Command, FORMAT, Verb};
+use crate::command::{Command, Verb};
 use crate::fingerprint::Fingerprint;
 use crate::policy::Mode;
 use crate::record::Record;
@@ -56,7 +56,8 @@ pub fn read_verb(found: Option<&Record>, command: &Command, at: ReadAt) -> Optio
 /// The reply to a claim that may have run in a part of the log that a restore or a recovery has `lost`: it was first sent before
 /// that, and would be granted. Or to a verdict on a doubt that was seen before that. `None` for every other command.
 ///
-/// As in the gap of a route, only a record that was granted or resolved since then clears it.
+/// As in the gap of a route, only a record that was granted or resolved since then clears it. From command format 5, apply
+/// judges such a claim.
 #[must_use]
 pub fn read_lost(found: Option<&Record>, command: &Command, at: ReadAt, lost: Gap) -> Option<Reply> {
     if let Verb::ResolveSeen(verdict) = &command.verb {
@@ -65,7 +66,7 @@ pub fn read_lost(found: Option<&Record>, command: &Command, at: ReadAt, lost: Ga
     }
 
     let Verb::Claim(claim) = &command.verb else { return None };
-    if claim.first_sent? >= lost.end {
+    if command.format >= crate::regions::losses::FORMAT || claim.first_sent? >= lost.end {
         return None;
     }
 
@@ -73,7 +74,7 @@ pub fn read_lost(found: Option<&Record>, command: &Command, at: ReadAt, lost: Ga
     let decided = decide(found, command, anywhere(now), now);
     let is_granted = matches!(decided, Transition { reply: Reply::Granted(_), change: Change::Put(_) });
     let settled = found.and_then(|record| record.settle(now));
-    if !is_granted || lost.is_cleared(claim, settled.as_deref(), FORMAT) == Some(true) {
+    if !is_granted || lost.is_cleared(claim, settled.as_deref(), 4) == Some(true) {
         return None;
     }
 

@@ -5,7 +5,8 @@
 //! every record keeps its bytes and every command its effect.
 //!
 //! Reading order: [`route`] (what an operator configures), [`table`] (what a shard knows of it), [`ancestry`] (what a record
-//! keeps), `apply` (one command under a route), `gap` (claims that may have run elsewhere), `early` (outcomes of such
+//! keeps), `apply` (one command under a route), `gap` (claims that may have run elsewhere, or before a loss),
+//! `key_time` (what dates them), [`losses`] (what operators have closed), `early` (outcomes of such
 //! claims), `forget`, `feed` and `merge` (records for and from the other region), `order` (revisions on both sides of a gap),
 //! `branch` (changes on a copy of the disks), `conflict` (runs that a merge did not keep). [`votes`] has the rules by which a home is chosen,
 //! and [`orders`] what operators ask.
@@ -16,7 +17,9 @@ mod conflict;
 mod early;
 mod feed;
 mod forget;
-mod gap;
+pub(crate) mod gap;
+mod key_time;
+pub mod losses;
 mod merge;
 mod order;
 pub mod orders;
@@ -29,7 +32,9 @@ pub mod votes;
 pub use crate::record::ancestry;
 pub use crate::route;
 pub use ancestry::{Ancestry, Conflicts, Dot, GapOrder, Run, RunDetail, Suspect, Vector};
-pub use gap::{GapReply, date_doubt, date_view, gap_reply};
+pub use gap::{GapReply, date_doubt, date_view, gap_reply, is_undated};
+pub use key_time::key_time;
+pub use losses::{Closing, GapSource, GapStatus, KnownGaps, Losses};
 pub use route::{Prefix, Route, RouteSettings, Side};
 pub use seen_runs::SettleSeen;
 pub use table::{Admission, Duty, Gap, RouteTable, ShardRoute, ShardRoutes};

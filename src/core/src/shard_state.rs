@@ -4,7 +4,7 @@
 //! Replicas that applied the same entries have the same state, including the rolling digest, whatever each of them has reclaimed.
 
 use crate::address::Address;
-use crate::command::{Batch, Command, Verb};
+use crate::command::{Batch, Claim, Command, Verb};
 use crate::digest::Hasher;
 use crate::record::Record;
 use crate::regions::{self, RegionVerb, RouteTable, ShardRoutes};
@@ -166,6 +166,9 @@ pub fn apply_entry<R: Records>(
         let at = At { shard: state.shard, epoch: state.epoch, index, position, time };
         let is_owned = split.owns(&command.address);
         let found = records.get(&command.address).map_err(ApplyError::Records)?.filter(|_| is_owned);
+        if is_owned && lift_above_declared_loss(routes, command, at) {
+            effects.0.add(&(3u8, position, &*routes));
+        }
         let lost_below = routes.lost_below(state.epoch);
         let step = match (&command.verb, &routes.table) {
             // P1.
@@ -178,7 +181,7 @@ pub fn apply_entry<R: Records>(
             (_, Some(table)) => {
                 regions::apply::apply(found.as_deref(), command, routes.lifted(at), table, lost_below)
             }
-            (_, None) if needs_ancestry(command, found.as_deref(), lost_below) => {
+            (_, None) if needs_ancestry(command, found.as_deref(), lost_below, time) => {
                 let table = RouteTable::default();
                 regions::apply::apply(found.as_deref(), command, routes.lifted(at), &table, lost_below)
             }
@@ -207,14 +210,27 @@ pub fn apply_entry<R: Records>(
     Ok(replies)
 }
 
-/// Whether a shard without routes must apply a command as one with routes does: a release of a claim from before a loss of
-/// records leaves a note in the record's ancestry.
-fn needs_ancestry(command: &Command, found: Option<&Record>, lost_below: Token) -> bool {
+/// Lifts the tokens above those that a declared loss may hide, before a claim gets one. Returns whether they were below.
+fn lift_above_declared_loss(routes: &mut ShardRoutes, command: &Command, at: At) -> bool {
+    let Verb::Claim(Claim { gaps: Some(known), .. }) = &command.verb else { return false };
+    let before = routes.lift;
+    routes.lift_to(known.floor, at);
+    routes.lift != before
+}
+
+/// Whether a shard without routes must apply a command as one with routes does: a claim may be suspect, and a release of a claim
+/// from before a loss of records leaves a note in the record's ancestry.
+fn needs_ancestry(command: &Command, found: Option<&Record>, lost_below: Token, now: LogTime) -> bool {
     let is_after_loss = command.format >= 4 && !lost_below.is_none();
-    match command.verb {
+    let has_ancestry = found.is_some_and(|record| record.routed.is_some());
+    match &command.verb {
         Verb::Region(_) => true,
+        Verb::Claim(claim) if claim.gaps.is_some() || regions::gap::is_queued_before_memory(claim, now) => {
+            true
+        }
+        _ if command.format >= regions::losses::FORMAT && has_ancestry => true,
         Verb::Resolve(_) | Verb::Release(_) | Verb::GiveUp(_) => is_after_loss,
-        _ => is_after_loss && found.is_some_and(|record| record.routed.is_some()),
+        _ => is_after_loss && has_ancestry,
     }
 }
 

@@ -47,6 +47,12 @@ impl Token {
         self.0.to_be_bytes()[0]
     }
 
+    /// The lowest token of the next epoch, if there is one.
+    #[must_use]
+    pub fn next_epoch(self) -> Option<Self> {
+        Self::of_grant(self.epoch().checked_add(1)?, 0, 0)
+    }
+
     /// The index field.
     #[must_use]
     pub fn index(self) -> u64 {

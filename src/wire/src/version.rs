@@ -10,7 +10,7 @@
 //! | 3 | the map of the cluster |
 //! | 4 | command format 3; [foundings](crate::founding); the trace of a call, and the origin of a forwarded one; inspection; HTTP addresses; [regions](crate::region) |
 //! | 5 | command format 4; a region [describes](crate::region::Description) itself, and lists the routes that name another; nodes exchange their [past](hapax_core::past); splits; a verdict on a doubt as it was seen; the `tracestate` of a forwarded call |
-//! | 6 | command format 5 |
+//! | 6 | command format 5; the losses in the map |
 //!
 //! Messages never change. Version 2 has tags that version 1 lacks, and they are sent only to a side that supports it;
 //! the version that two nodes agree on therefore determines the command formats that both support.
@@ -46,6 +46,8 @@ pub const VERSION_OF_START_CHECKS: u16 = 5;
 pub const VERSION_OF_PASTS: u16 = 5;
 /// The first version whose shards split.
 pub const VERSION_OF_SPLITS: u16 = 5;
+/// The first version whose map has losses, and whose operators close gaps.
+pub const VERSION_OF_GAPS: u16 = 6;
 /// The last version whose nodes may be unable to read windows in their own data directory.
 pub const VERSION_BEFORE_WINDOWS: u16 = 4;
 /// The oldest version that this code speaks: that of the last release, for a rolling upgrade.

@@ -89,7 +89,7 @@ impl Cluster {
             nodes: founders,
             shards,
             spread_leaders: false,
-            timing: TimingSection { shutdown_ms: 3_000, founding_ms: 0, ..TimingSection::default() },
+            timing: TimingSection { shutdown_ms: 3_000, ..TimingSection::default() },
             segment_bytes: SEGMENT_BYTES,
             log_kept,
             policies,
@@ -216,7 +216,7 @@ pub async fn run(machine: Arc<Machine>, config: Config) -> turmoil::Result {
             return Ok(());
         }
     };
-    let started = Box::pin(Running::start(config, world, ports, stop.clone())).await;
+    let started = Box::pin(Running::start_and_init(config, world, ports, stop.clone())).await;
     let end = match started {
         Ok(Some(running)) => {
             let orders = machine.serves(running.node());

@@ -14,9 +14,10 @@ use crate::plan::Plan;
 use crate::random::Random;
 use crate::trace;
 use hapax_checker::history::Header;
-use hapax_cli::recover_all;
+use hapax_cli::{close_gaps, recover_all};
 use hapax_client::env::{Clock as _, Env};
 use hapax_client::{ClaimReply, ClaimRequest, Client, ClientConfig, CompleteReply, ReleaseReply, omitted};
+use hapax_core::regions::Closing;
 use hapax_core::request::{CompleteAsk, ReleaseAsk, RenewAsk};
 use hapax_core::{Address, Blob, Metadata, Outcome, OutcomeClass, Token, Witness};
 use hapax_tests::workload::{Recorder, Settings, Targets, Workload, WorkloadWorld, final_scan};
@@ -159,6 +160,9 @@ async fn work(plan: &Plan, load: &Load) {
     *load.final_scan.borrow_mut() = Some(scanned.map_err(|error| format!("{error:#}")));
 }
 
+/// How long the operator waits for a gap to close.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
+
 struct Caller {
     plan: Rc<Plan>,
     load: Rc<Load>,
@@ -197,18 +201,27 @@ impl Caller {
         }
     }
 
-    /// Runs `hapax shard recover` as long as lost nodes are in the map, and sometimes interrupts it.
+    /// Runs `hapax shard recover` as long as lost nodes are in the map, and sometimes interrupts it. It then closes the
+    /// gap as imported, since a disaster loses nothing that was acknowledged.
     async fn recover(mut self) {
         let tell = |text: &str| {
             tracing::warn!(target: "sim", text, "shard recover");
             Ok(())
         };
+        let mut may_have_gap = false;
         loop {
             self.think(1_000).await;
             let lost = self.load.lost.borrow().clone();
+            if may_have_gap {
+                let client = self.connect(Duration::from_secs(3)).await;
+                let closing = Box::pin(close_gaps(&client, Closing::Imported, "nothing was lost"));
+                let is_closed = tokio::time::timeout(CLOSE_TIMEOUT, closing).await.is_ok_and(|it| it.is_ok());
+                may_have_gap = !is_closed;
+            }
             if lost.is_empty() {
                 continue;
             }
+            may_have_gap = true;
             let is_hasty = self.load.phase.get() == Phase::Work && self.random.permille(300);
             let patience =
                 Duration::from_millis(if is_hasty { self.random.between(3_000, 9_000) } else { 30_000 });

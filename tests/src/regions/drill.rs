@@ -91,7 +91,8 @@ pub async fn hand_over(world: &World, times: usize) -> Result<Figures> {
 }
 
 /// Kills the home, retries all orders in the standby, and starts the home again. Its link to the standby is cut shortly before,
-/// so that the gap surely has charges. With `first_sent`, none is repeated; without, each that is repeated is listed.
+/// so that the gap surely has charges. With `first_sent`, none is repeated. Without, the loss is accepted, and each that is
+/// repeated is listed.
 ///
 /// # Errors
 /// If that is not so.
@@ -104,6 +105,12 @@ pub async fn kill_home(world: &World, sends_first_sent: bool) -> Result<Figures>
         shop.goes_on(CHARGES).await?;
         let lost = Instant::now();
         world.kill(home)?;
+        if !sends_first_sent {
+            world
+                .sees(opposite(home), "a gap", |route| route.is_serving && route.gap_end_ms.is_some())
+                .await?;
+            world.accept_loss(opposite(home)).await?;
+        }
         let failover = next_home(&shop, token).await?.checked_duration_since(lost);
         shop.goes_on(CHARGES).await?;
         Ok((opposite(home), failover))

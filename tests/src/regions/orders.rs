@@ -4,7 +4,7 @@ use super::world::{AP, EU, NAMES, US, World};
 use crate::until;
 use anyhow::{Context as _, Result};
 use hapax_core::regions::orders::{RegionStatus, RouteChange, RouteStatus};
-use hapax_core::regions::{Prefix, RouteSettings};
+use hapax_core::regions::{Closing, GapStatus, Prefix, RouteSettings};
 use hapax_server::telemetry::report::{ConflictPage, ConflictRow, Question, RegionQuestion};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
@@ -43,6 +43,22 @@ impl World {
     pub async fn insist(&self, region: usize, change: RouteChange) -> Result<RegionStatus> {
         until(&format!("{change:?} in {}", NAMES[region]), WITHIN, async || {
             self.change(region, change.clone()).await.map_err(|error| format!("{error:#}"))
+        })
+        .await
+    }
+
+    /// Lets undated keys run in the gaps of a region.
+    ///
+    /// # Errors
+    /// If that does not succeed in time.
+    pub async fn accept_loss(&self, region: usize) -> Result<()> {
+        let (how, reason) = (Closing::Accepted, "a drill".to_owned());
+        let close = RegionQuestion::CloseGaps { under: Prefix::ALL, how, reason };
+        until(&format!("the gaps of {} to close", NAMES[region]), WITHIN, async || {
+            self.ask::<Vec<GapStatus>>(region, close.clone())
+                .await
+                .map(drop)
+                .map_err(|error| format!("{error:#}"))
         })
         .await
     }

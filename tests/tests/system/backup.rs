@@ -1,6 +1,7 @@
 //! A backup under load is restored into a cluster of another size; a damaged one is refused.
 
 use crate::charges::{charge, claim, granted, keep, kept};
+use crate::gaps::IMPORTED;
 use anyhow::{Context as _, Result, ensure};
 use hapax_client::request::GetAsk;
 use hapax_client::{ClaimReply, GetReply, LogTime};
@@ -50,10 +51,11 @@ async fn a_backup_under_load_is_restored_into_another_cluster_and_no_token_repea
         ensure!(ledger.check_keys_on_every_node(&new, &acknowledged).await? >= 400);
         let client = new.client().await?;
         let reply = client.claim(claim(&later).first_sent(sent)).await?.reply;
-        ensure!(matches!(reply, ClaimReply::TooOld), "its record is lost: {reply:?}");
+        ensure!(matches!(reply, ClaimReply::InDoubt(_)), "its record is lost: {reply:?}");
         let reply =
             client.claim(claim(&charge("new")?).first_sent(LogTime(client.env().wall_ms()))).await?.reply;
         ensure!(matches!(reply, ClaimReply::Granted(_)), "{reply:?}");
+        new.command().succeeds(&IMPORTED).await?;
         let before = std::mem::replace(&mut token, granted(&client, &later).await?);
         ensure!(token > before && token.epoch() == 1, "{token} after {before}");
         let get = GetAsk { address: charge("running")?, fingerprint: None, wait_ms: 0, stale: false };
@@ -73,6 +75,7 @@ async fn more_shards_than_are_worked_on_at_once_are_saved_and_restored_whole_or_
         keep(&client, key).await?;
     }
     hapax.succeeds(&["backup", &backup]).await?;
+    old.kill(0)?;
 
     let (file, new) =
         (old.path("backup/shard-6"), TestCluster::prepare(program!(), Spec::nodes(1).shards(9))?);
@@ -112,6 +115,7 @@ async fn a_damaged_or_mixed_backup_and_an_unfinished_restore_are_refused() -> Re
         hapax.succeeds(&["backup", backup]).await?;
     }
     hapax.fails(&["backup", &first], "is not empty").await?;
+    old.kill(0)?;
     hapax.fails(&["restore", &first, "--config", &text(&old.config_file(0))], "needs a new id").await?;
 
     let new = TestCluster::prepare(program!(), Spec::nodes(3).shards(1))?;

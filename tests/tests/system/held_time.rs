@@ -56,6 +56,7 @@ async fn a_restore_moves_the_deadlines_to_the_wall_clock() -> Result<()> {
     let backup = old.path("backup").display().to_string();
     old.command().succeeds(&["backup", &backup]).await?;
 
+    old.kill(0)?;
     let new = restored(&backup, Spec::nodes(1).shards(2)).await?;
     check(&new.client().await?).await?;
     new.finish().and(old.finish())
@@ -102,6 +103,7 @@ async fn a_restore_allows_for_a_small_lag_at_the_end_of_a_long_backup() -> Resul
     manifest["began_ms"] = (manifest["began_ms"].as_u64().context("began_ms")? - 600_000).into();
     fs::write(&file, manifest.to_string())?;
 
+    old.kill(0)?;
     let new = restored(&backup, Spec::nodes(1).shards(1)).await?;
     let after = expiry(&new).await?;
     ensure!(after > before, "{after:?} after {before:?}");

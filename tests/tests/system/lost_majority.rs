@@ -1,6 +1,7 @@
 //! Two of three nodes are lost for good, and the cluster is recovered from the third.
 
 use crate::charges::{charge, granted};
+use crate::gaps::{ACCEPTED, Bank, IMPORTED};
 use anyhow::{Context as _, Result, ensure};
 use hapax_core::META_SHARD;
 use hapax_raft::shard::consensus::halts::{Halted, Halts};
@@ -48,7 +49,28 @@ async fn a_replica_whose_digest_differs_is_recovered_from_only_by_name() -> Resu
     let replica =
         shown.and_then(|line| line.split_whitespace().next()).context("the replica is not shown")?;
     hapax.succeeds(&["shard", "recover", "0", "--lost", "node-2,node-3", "--from", replica, "--yes"]).await?;
+    hapax.succeeds(&ACCEPTED).await?;
     granted(&cluster.client().await?, &charge("after")?).await?;
+    cluster.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_only_the_lost_nodes_had_is_not_paid_again() -> Result<()> {
+    let (cluster, bank) = (start_with_entries_on_every_node().await?, Bank::default());
+    cluster.kill(0)?;
+    bank.expect(&cluster.client().await?, "order-1", "fresh").await?;
+    (1..3).try_for_each(|i| cluster.kill(i).map(drop))?;
+    cluster.launch(0)?;
+
+    let ran = cluster.command().run_with(b"all\n", &RECOVER).await?;
+    ensure!(ran.status == 0 && ran.stderr.contains("hapax gap close"), "{ran:?}");
+    let client = cluster.client().await?;
+    bank.expect(&client, "order-1", "gap").await?;
+
+    bank.import(&cluster).await?;
+    cluster.command().succeeds(&IMPORTED).await?;
+    bank.expect(&client, "order-1", "spent").await?;
+    bank.expect(&client, "order-2", "fresh").await?;
     cluster.finish()
 }
 
@@ -74,6 +96,7 @@ async fn lost_nodes_that_return_do_not_stop_a_survivor_that_was_set_back() -> Re
     for i in 1..3 {
         ensure!(!cluster.stopped(i).await?.success() && cluster.log(i).contains("was removed"));
     }
+    cluster.command().succeeds(&ACCEPTED).await?;
     granted(&cluster.client().await?, &charge("after")?).await?;
     cluster.end();
     Ok(())
@@ -106,6 +129,7 @@ mod slow {
         ensure!(ran.status == 0 && ran.text() == "recovered: 0 1 meta\n", "{ran:?}");
         cluster.settled(&[0]).await?;
         ensure!(ledger.check_on_every_node(&cluster).await? == 300);
+        hapax.succeeds(&ACCEPTED).await?;
         ensure!(granted(&client, &charge("lost")?).await?.epoch() > lost_token.epoch());
         hapax.fails(&["shard", "drop-old", "all"], "add nodes first").await?;
 

@@ -14,6 +14,7 @@ mod dev;
 mod failover;
 mod five_nodes;
 mod founding;
+mod gaps;
 mod gateway;
 mod gateway_backends;
 mod gateway_routes;

@@ -88,13 +88,14 @@ fn check(steps: &[Step]) -> Result<()> {
     };
     let (a, b, c) =
         (all("run payments.charge a-"), all("run payments.charge b-"), all("run payments.charge c-"));
-    ensure!((a.len(), b.len(), c.len()) == (2, 3, 2), "other steps");
+    ensure!((a.len(), b.len(), c.len()) == (2, 3, 3), "other steps");
     let failed: Vec<_> = steps.iter().filter(|it| it.status != 0).map(|it| (&it.line, it.status)).collect();
-    ensure!(failed == [(&b[1].line, 12)] && b[1].status == 12, "only the retry in the gap fails, in doubt");
+    ensure!(failed == [(&b[1].line, 12), (&c[1].line, 125)], "only the retries in the gap fail: {failed:?}");
+    ensure!(c[1].output.contains("closed the gap"), "without a date it waits");
     ensure!(paid(a[0])? == paid(a[1])?, "the standby replays");
     prints("handover", &["us is home; no gap"])?;
     prints("failover", &["eu is home; gap open, to "])?;
-    ensure!(paid(c[0])? != paid(c[1])?, "without first_sent it runs again");
+    ensure!(paid(c[0])? != paid(c[2])?, "once the loss is accepted it runs again");
     prints("region status", &["us (silent)", "open, to ", "the gap is open until us has sent its records"])?;
     ensure!(paid(b[0])? == paid(b[2])?, "the result of the gap is replayed");
     prints(
@@ -159,7 +160,7 @@ mod slow {
             .run(&["doctor", "--json", "--config", config.to_str().context("a path is no text")?])
             .await?
             .json()?;
-        for name in ["region-voters", "region-first-sent"] {
+        for name in ["region-voters", "region-undated"] {
             let is_it = |check: &Value| check["name"] == name && check["grade"] == "warning";
             ensure!(doctor["checks"].as_array().is_some_and(|all| all.iter().any(is_it)), "{name}: {doctor}");
         }

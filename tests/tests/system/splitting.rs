@@ -127,6 +127,7 @@ async fn backups_from_all_through_a_split_restore_every_result() -> Result<()> {
         }
     }
 
+    old.kill(0)?;
     for backup in backups.values() {
         let new = restored(backup, Spec::nodes(1).shards(1)).await?;
         new.command().succeeds(&["cluster", "set", "--shards", "4", "--wait"]).await?;

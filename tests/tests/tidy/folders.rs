@@ -61,6 +61,7 @@ const ORDERS: [(&str, &[&str]); 16] = [
             "ballots",
             "status",
             "sweeps",
+            "gaps",
             "founding",
             "changes",
             "voter",

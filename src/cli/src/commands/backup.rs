@@ -19,7 +19,7 @@ use hapax_core::split::Slice;
 use hapax_core::{Lag, LogTime};
 use hapax_server::backup::lags::Lags;
 use hapax_server::backup::parallel::SHARDS_AT_ONCE;
-use hapax_server::backup::{Backup, ShardFile, series};
+use hapax_server::backup::{Backup, Origin, ShardFile, series};
 use hapax_server::text::times::utc;
 use indicatif::{HumanBytes, ProgressBar};
 use std::cell::Cell;
@@ -93,8 +93,9 @@ impl BackupArgs {
         let lags =
             Lags { at_ms: session.wall_ms(), held_ms: held.iter().map(|it| (it.shard, it.ms)).collect() };
         copies.look_again(&session).await;
+        let client_addrs = session.client().table().nodes.iter().map(|it| it.client_addr.clone()).collect();
         let manifest = backup
-            .finish(&map, founding, began_ms, shards, copies.all(), lags)
+            .finish(Origin { map: &map, founding, client_addrs }, began_ms, shards, copies.all(), lags)
             .context("cannot write the manifest")?;
         let bytes = manifest.bytes();
         let saved = format!("saved {} records ({bytes} bytes) in {}", manifest.records(), dir.display());

@@ -18,6 +18,7 @@ mod doctor;
 mod explain;
 mod export;
 mod forget;
+mod gap;
 mod gateway;
 mod get;
 mod groups;
@@ -45,6 +46,7 @@ mod top;
 mod verify_data;
 mod watch;
 
+pub use gap::close_gaps;
 pub use shard::recover_all;
 
 use crate::args::Globals;
@@ -133,6 +135,7 @@ enum Command {
     Region(region::RegionArgs),
     Backup(backup::BackupArgs),
     Restore(restore::RestoreArgs),
+    Gap(gap::GapArgs),
     VerifyData(verify_data::VerifyDataArgs),
     Cert(cert::CertArgs),
     Token(token::TokenArgs),
@@ -163,12 +166,12 @@ impl Cli {
 }
 
 /// Parses the command line, runs the command, and returns its exit status.
-pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
+pub(crate) fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     run_in(arguments, World::real)
 }
 
 /// Like [`run()`]; `world` creates the environment of a node when it starts.
-pub fn run_in(arguments: impl IntoIterator<Item = OsString>, world: impl FnOnce() -> World) -> Exit {
+pub(crate) fn run_in(arguments: impl IntoIterator<Item = OsString>, world: impl FnOnce() -> World) -> Exit {
     let cli = match Cli::try_parse_from(arguments).and_then(Cli::checked) {
         Ok(cli) => cli,
         Err(error) => {
@@ -251,6 +254,7 @@ fn client_side(cli: &Cli, screen: Screen) -> anyhow::Result<Exit> {
             Command::Cluster(args) => args.run(globals, screen).await,
             Command::Node(args) => args.run(globals, screen).await,
             Command::Shard(args) => args.run(globals, screen).await,
+            Command::Gap(args) => Box::pin(args.run(globals, screen)).await,
             Command::Region(args) => Box::pin(args.run(globals, screen)).await,
             command => {
                 let session = Session::open(globals, screen).await?;
@@ -329,6 +333,7 @@ async fn verb(
         | Command::Token(_)
         | Command::Backup(_)
         | Command::Restore(_)
+        | Command::Gap(_)
         | Command::VerifyData(_)
         | Command::Audit(_) => {
             anyhow::bail!("not a verb of the protocol")

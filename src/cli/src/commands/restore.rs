@@ -1,11 +1,14 @@
 //! `hapax restore`: makes the data directory of a new cluster's first node from a backup.
 
+use super::gap;
 use super::server::{layers, refuse, setting};
 use crate::exit::Exit;
+use crate::probe;
 use crate::render::Screen;
 use crate::render::progress::bar;
 use anyhow::ensure;
 use clap::Args;
+use futures_util::future::join_all;
 use hapax_core::{LogTime, Token};
 use hapax_raft::log_time::stamp::JUMP_MAX_MS;
 use hapax_server::backup::parallel::SHARDS_AT_ONCE;
@@ -13,25 +16,21 @@ use hapax_server::backup::{Backup, Manifest};
 use hapax_server::config::{self, Flag};
 use hapax_server::node::{Restore, RestoreProgress, World};
 use hapax_server::text::times::{span, utc};
+use hapax_wire::map::Map;
 use indicatif::ProgressBar;
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 /// How far this machine's clock may be behind that of the backup, ms.
 const BEHIND_MAX_MS: u64 = 60_000;
-
-/// What an operator must know after records may have been lost.
-pub(super) const LOST_WORK: &str = "\
-warning: a key whose record was lost is granted again, unless its claim says when it was first sent (first_sent).
-  Reconcile with your own records before callers retry: see docs/operating/backup.md.
-";
 
 /// A warning for operators who know systems that are restored on every node.
 const ONE_NODE: &str = "warning: restore on one node only. Each restore is a cluster of its own; the others get the records from this one.\n";
 
 /// Create the first node of a new cluster from a backup
 ///
-/// Stop the old cluster first: it would go on granting the same keys. The configuration is that of the new node, with a new
+/// It refuses while a node of the old cluster answers, and opens a gap: see `hapax gap`. The configuration is that of the new node, with a new
 /// cluster.id, the same cluster.shards, and an empty data directory. Restore on one node only, and start it; the
 /// others start with empty data directories, and join it.
 #[derive(Args, Clone, Debug)]
@@ -78,6 +77,7 @@ impl RestoreArgs {
             .worker_threads(SHARDS_AT_ONCE)
             .enable_all()
             .build()?;
+        runtime.block_on(check_stopped(&manifest, &map))?;
         let progress = Progress { bar: bar("restoring", restore.bytes()), screen };
         let running = runtime.block_on(restore.run(&config, world, progress))?;
         let (records, began_ms) = (manifest.records(), manifest.began_ms);
@@ -89,11 +89,10 @@ impl RestoreArgs {
         );
         screen.show(&json!({ "records": records, "running": running, "began_ms": began_ms, "reached_ms": reached_ms }), &text)?;
         screen.warn(&Vec::from_iter(manifest.routes.iter().flat_map(|copy| copy.shortfalls(began_ms))))?;
-        let init =
-            if config.cluster.founding.is_some() { "; then run `hapax init` with all nodes" } else { "" };
         screen.err(&format!(
-            "{LOST_WORK}{ONE_NODE}\nnext: start `hapax server` with the same configuration, and the other nodes with empty \
-             data directories{init}\n"
+            "{ONE_NODE}\nnext: start `hapax server` with the same configuration, and the other nodes with empty \
+             data directories; then run `hapax init` with all nodes\n{}",
+            gap::NEXT
         ))?;
         Ok(Exit::Ok)
     }
@@ -114,6 +113,22 @@ impl RestoreProgress for Progress {
     fn say(&self, line: &str) {
         let _unread = self.bar.suspend(|| self.screen.err(&format!("{line}\n")));
     }
+}
+
+/// Refuses while a node of the old cluster answers: both clusters would grant the same keys.
+async fn check_stopped(manifest: &Manifest, map: &Map) -> anyhow::Result<()> {
+    let of_map = map.nodes.iter().filter_map(|node| Some(&node.site.as_ref()?.client_addr));
+    let addrs: BTreeSet<&String> = manifest.client_addrs.iter().chain(of_map).collect();
+    let answers = join_all(addrs.iter().map(|addr| probe::is_node_of(addr, map.cluster))).await;
+
+    let running: Vec<&str> =
+        addrs.iter().zip(answers).filter(|(_, is)| *is).map(|(it, _)| it.as_str()).collect();
+    ensure!(
+        running.is_empty(),
+        "the cluster of this backup still answers at {}, and would grant the same keys: stop all its nodes for good first",
+        running.join(", ")
+    );
+    Ok(())
 }
 
 /// A clock that is ahead expires records early; one that is behind lets lost work pass as new.

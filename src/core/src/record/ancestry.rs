@@ -181,10 +181,21 @@ pub struct Suspect {
     pub is_placeholder: bool,
     /// Whether there was no earlier attempt, or only such for which their holders vouched.
     pub is_vouched: bool,
-    /// The route whose drained feed ends the doubt; 0 if only a resolve does.
+    /// The route whose drained feed ends the doubt, or [`Suspect::UNTIL_IMPORTED`]; 0 if only a resolve does.
     pub route: u64,
     /// When its request was first sent; zero if an open record has made it suspect. A gap may turn out to be lasting later.
     pub first_sent: LogTime,
+}
+
+impl Suspect {
+    /// In the place of a route: no feed closes the gap, but an operator can, after an import.
+    pub const UNTIL_IMPORTED: u64 = u64::MAX;
+
+    /// Whether closing its gap ends the doubt.
+    #[must_use]
+    pub fn ends_with_gap(self) -> bool {
+        self.route != 0
+    }
 }
 
 /// The runs that lost a merge, until an operator has acknowledged them.
@@ -305,6 +316,13 @@ impl Record {
     #[must_use]
     pub fn gap_doubt(&self) -> Option<Suspect> {
         self.routed.as_ref()?.suspect.filter(|_| matches!(self.state, State::InDoubt(_)))
+    }
+
+    /// Whether it is in doubt only until its gap is closed: no run of it is known, and none was acknowledged.
+    #[must_use]
+    pub fn is_only_suspect(&self) -> bool {
+        let is_plain = |it: &Ancestry| it.conflicts.is_none() && !it.needs_verdict;
+        self.gap_doubt().is_some_and(Suspect::ends_with_gap) && self.routed.as_deref().is_some_and(is_plain)
     }
 
     /// Whether its token was never granted. An outcome that it has is then a statement about a run in the gap.

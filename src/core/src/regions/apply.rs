@@ -7,7 +7,7 @@ use super::ancestry::{Ancestry, Vector};
 use super::route::Side;
 use super::table::{Admission, Duty, RouteTable, ShardRoute};
 use super::verb::{RegionVerb, Store};
-use super::{branch, conflict, early, forget, gap, merge, order, partial_release};
+use super::{branch, conflict, early, forget, gap, losses, merge, order, partial_release};
 use crate::command::{Command, Verb};
 use crate::error::{ErrorCode, Refusal};
 use crate::fingerprint::{Fields, Fingerprint};
@@ -109,7 +109,7 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
             (Transition { reply: Reply::Granted(_), change: Change::Put(_) }, Some(_)) => {
                 gap::unless_observed(claim, conflict::refusal())
             }
-            (decided, _) => gap::check(decided, (claim, &command.address), found, site),
+            (decided, _) => gap::check(decided, (claim, command), found, site),
         },
         Verb::ResolveSeen(it)
             if it.is_outdated(found, site.table.gaps(&command.address).map(|(_, gap)| gap)) =>
@@ -134,12 +134,15 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
             decided => gap::confirm(decided, complete.token, found),
         },
         Verb::Region(RegionVerb::Clear(token)) => gap::clear((*token, &command.address), found, site),
+        Verb::Region(RegionVerb::ClearImported(token)) => gap::clear_imported(*token, found, now),
         Verb::Region(RegionVerb::Acknowledge(token)) => conflict::acknowledge(*token, found, site),
         Verb::Region(RegionVerb::SettleSeen(verdict)) => conflict::settle_seen(verdict, found, site),
         _ => decided(),
     };
     let Change::Put(mut record) = transition.change else { return transition };
-    if site.route.is_some() || before.is_some_and(|before| before.routed.is_some()) {
+    // A placeholder needs its version too: its tenant may get a route, whose feed must send it.
+    let is_placeholder = command.format >= losses::FORMAT && record.routed.is_some();
+    if site.route.is_some() || is_placeholder || before.is_some_and(|before| before.routed.is_some()) {
         let record = Arc::make_mut(&mut record);
         note_change(record, before, site);
         order::note(record, before, &command.verb, site);

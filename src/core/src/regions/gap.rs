@@ -1,15 +1,24 @@
 //! Claims that may have run in a gap.
 //!
-//! A claim that would be granted is suspect if it was first sent before the gap's end, however long before, or if it finds an
-//! open record of its key or revision. A record clears it only if it was granted or resolved after the gap: a release by an old
-//! holder does not, since a later attempt may have run in the gap.
+//! A claim that would be granted is suspect if it is dated before the gap's end, however long before, or if it finds an open
+//! record of its key or revision. A record clears it only if it was granted or resolved after the gap: a release by an old holder
+//! does not, since a later attempt may have run in the gap. A claim without a date and without a record waits while a loss is shown.
+//!
+//! | date | proves that a request is new | proves that it is old |
+//! |---|---|---|
+//! | `first_sent` | from the end on | before the end |
+//! | the time of its key or event | from a minute after the end, and up to now | before the end |
+//! | a broker's timestamp | never: a producer's second copy has a later one | before the end, or before the memory |
 
 use super::ancestry::{Ancestry, Suspect};
 use super::apply::{Site, held_back, unavailable};
+use super::key_time::key_time;
+use super::losses::{self, KnownGaps};
 use super::partial_release;
 use super::table::{Gap, RouteTable};
+use crate::Dated;
 use crate::address::Address;
-use crate::command::{Claim, Complete, Verb};
+use crate::command::{Claim, Command, Complete, Verb};
 use crate::nonce::Nonce;
 use crate::policy::{Mode, OnGap, OnLapse};
 use crate::record::{InDoubt, Open, OpenCause, Prior, Record, State};
@@ -19,25 +28,136 @@ use crate::text::Reason;
 use crate::time::LogTime;
 use crate::token::Token;
 use crate::transition::{Change, Transition};
-use crate::verbs::claim::{AHEAD_MAX_MS, is_same_request, shadow};
+use crate::verbs::claim::{AHEAD_MAX_MS, is_same_request, shadow, too_old_at};
 use crate::verbs::complete::{completed, leaves_doubt};
 use crate::view::{StateKind, View};
 
 /// The field of a refusal that a gap causes.
 pub(super) const FIELD: &str = "gap";
 const REFUSAL: &str = "the request may have run in a region that has failed: see `hapax region status`";
+const REFUSAL_OF_LOST: &str = "the request may have run before records were lost: see `hapax status`";
+const REFUSAL_OF_UNDATED: &str = "records were lost, and nothing shows that this request is new. It waits until an operator \
+    has closed the gap: see `hapax status`";
 pub(super) const DOUBT_REASON: &str = "it may have run in another region";
 const LOST_REASON: &str = "it may have run before a restore or a recovery";
+const QUEUED_REASON: &str = "it was queued longer ago than keys are remembered";
 
-/// Whether a claim that would be granted may have run in this gap. Expiry must have been applied to `found`.
-fn is_suspect(claim: &Claim, found: Option<&Record>, gap: Gap, now: LogTime, format: u8) -> bool {
-    if is_forgotten(claim, gap, now) {
-        return false;
+/// How far the clock that made a key or an event may have been ahead at the end of a gap, ms.
+const CREATOR_AHEAD_MAX_MS: u64 = 60_000;
+/// By how much such a time may be after the leader's clock without being in the future, ms.
+const CLOCK_TOLERANCE_MS: u64 = 1_000;
+
+/// What a gap means for a claim that would be granted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Finding {
+    /// It has not run in the gap.
+    New,
+    /// Nothing tells.
+    Undated,
+    /// It may have run in the gap.
+    Suspect,
+}
+
+/// A claim that would be granted, with all that gaps judge it by.
+struct Candidate<'a> {
+    claim: &'a Claim,
+    address: &'a Address,
+    /// Expiry must have been applied.
+    found: Option<&'a Record>,
+    now: LogTime,
+    /// The format whose rules apply to its record.
+    format: u8,
+    /// `None` before the format in which a claim is dated by more than `first_sent`.
+    known: Option<KnownGaps>,
+}
+
+impl<'a> Candidate<'a> {
+    fn of(
+        claim: &'a Claim,
+        command: &'a Command,
+        found: Option<&'a Record>,
+        now: LogTime,
+        table: &RouteTable,
+    ) -> Self {
+        // A gap may open between the leader's look and apply.
+        let known = claim.gaps.as_deref().copied().unwrap_or_default();
+        let known = (command.format >= losses::FORMAT).then_some(known);
+        Self { claim, address: &command.address, found, now, format: table.format_of(command), known }
     }
-    match gap.is_cleared(claim, found, format) {
-        Some(is_cleared) => !is_cleared || found.is_some_and(|it| partial_release::misses_gap(it, gap)),
-        None => claim.first_sent.is_some_and(|sent| sent < gap.end || sent > now.after(AHEAD_MAX_MS)),
+
+    /// The gaps that count for it, each with what ends a doubt of it. That of a route comes last: its end clears no other one.
+    fn gaps(&self, table: &'a RouteTable) -> impl Iterator<Item = (u64, Gap)> {
+        let lost = self.known.and_then(|known| known.lost).map(|gap| (Suspect::UNTIL_IMPORTED, gap));
+        let of_table = table.gaps(self.address).filter_map(|(route, gap)| match self.known {
+            Some(known) => {
+                Some((if route == 0 { Suspect::UNTIL_IMPORTED } else { route }, known.of_region(gap)?))
+            }
+            None => Some((route, gap.only_assumed())),
+        });
+        lost.into_iter().chain(of_table).filter(|(_, gap)| !gap.is_forgotten(self.claim.terms, self.now))
     }
+
+    fn finding(&self, gap: Gap) -> Finding {
+        let suspect_if = |is_suspect| if is_suspect { Finding::Suspect } else { Finding::New };
+
+        // A record always wins.
+        if let Some(is_cleared) = gap.is_cleared(self.claim, self.found, self.format) {
+            return suspect_if(
+                !is_cleared || self.found.is_some_and(|it| partial_release::misses_gap(it, gap)),
+            );
+        }
+
+        // Log time may be held, far behind the clocks of callers.
+        let latest = self.known.map_or(self.now, |known| self.now.max(known.wall));
+        if let Some(sent) = self.claim.first_sent {
+            return suspect_if(sent < gap.end || sent > latest.after(AHEAD_MAX_MS));
+        }
+        if self.known.is_none() {
+            return Finding::Undated;
+        }
+
+        let new_times = gap.end.after(CREATOR_AHEAD_MAX_MS)..=latest.after(CLOCK_TOLERANCE_MS);
+        let created = || creation_times(self.claim, self.address);
+        if created().chain(queued_at(self.claim)).any(|time| time < gap.end) {
+            Finding::Suspect
+        } else if created().any(|time| new_times.contains(&time)) {
+            Finding::New
+        } else {
+            Finding::Undated
+        }
+    }
+
+    /// The first gap in which it is suspect.
+    fn suspect_in(&self, table: &'a RouteTable) -> Option<(u64, Gap)> {
+        self.gaps(table).find(|(_, gap)| self.finding(*gap) == Finding::Suspect)
+    }
+
+    /// Whether a loss is shown, and nothing dates it.
+    fn must_wait(&self, table: &'a RouteTable) -> bool {
+        self.gaps(table).any(|(_, gap)| gap.is_shown() && self.finding(gap) == Finding::Undated)
+    }
+}
+
+/// The times before which a request cannot have been sent. The key of an entity is older than its revisions, and dates none.
+fn creation_times(claim: &Claim, address: &Address) -> impl Iterator<Item = LogTime> {
+    let of_event = if let Some(Dated::Created(time)) = claim.dated { Some(time) } else { None };
+    of_event.into_iter().chain(key_time(address.key()).filter(|_| claim.revision.is_none()))
+}
+
+/// The timestamp that a broker has given to its message.
+pub(crate) fn queued_at(claim: &Claim) -> Option<LogTime> {
+    if let Some(Dated::Queued(time)) = claim.dated { Some(time) } else { None }
+}
+
+/// Whether nothing in a claim could show it to be new after a loss.
+#[must_use]
+pub fn is_undated(claim: &Claim, address: &Address) -> bool {
+    claim.first_sent.is_none() && creation_times(claim, address).next().is_none()
+}
+
+/// Whether a claim's message was queued so long ago that its record may have been forgotten.
+pub(crate) fn is_queued_before_memory(claim: &Claim, now: LogTime) -> bool {
+    queued_at(claim).is_some_and(|queued| too_old_at(claim, queued).has_passed_at(now))
 }
 
 impl Gap {
@@ -77,15 +197,10 @@ fn not_before(since: LogTime, token: Token, gaps: &[Gap]) -> LogTime {
     gaps.iter().filter(|gap| token < gap.floor).map(|gap| gap.end).fold(since, LogTime::max)
 }
 
-/// Whether nothing that ran in the gap would be remembered by now.
-fn is_forgotten(claim: &Claim, gap: Gap, now: LogTime) -> bool {
-    gap.end.after(claim.terms.retention_success_ms).after(claim.terms.memory_ms).has_passed_at(now)
-}
-
 /// What a claim gets, given what it would get without gaps.
 pub(super) fn check(
     decided: Transition,
-    (claim, address): (&Claim, &Address),
+    (claim, command): (&Claim, &Command),
     found: Option<&Record>,
     site: Site<'_>,
 ) -> Transition {
@@ -96,23 +211,41 @@ pub(super) fn check(
     let by_lapse =
         if claim.terms.on_lapse == OnLapse::AlwaysTakeover { OnGap::Grant } else { OnGap::InDoubt };
 
-    // The end of a gap does not answer this doubt, so a refusal would never end.
-    if found.is_some_and(|it| it.doubts_next_revision() || partial_release::misses_run(claim, it)) {
+    // The end of a gap does not answer these doubts, so a refusal would never end.
+    let is_lost = site.route.is_none() && found.is_some_and(|it| it.token < site.lost_below);
+    let reason = if is_lost { LOST_REASON } else { DOUBT_REASON };
+    let needs_verdict = match found {
+        Some(it) if it.doubts_next_revision() || partial_release::misses_run(claim, it) => Some(reason),
+        None if is_queued_before_memory(claim, now) => Some(QUEUED_REASON),
+        _ => None,
+    };
+    if let Some(reason) = needs_verdict {
         return match by_lapse {
             OnGap::Grant => take_over(granted, record),
-            _ => unless_observed(claim, doubt((claim, record), found, 0, site)),
+            _ => unless_observed(claim, doubt((claim, record), found, 0, reason, now)),
         };
     }
 
-    let Some((route, _)) =
-        site.table.gaps(address).find(|(_, gap)| is_suspect(claim, found, *gap, now, site.format))
-    else {
-        return decided;
+    let candidate = Candidate::of(claim, command, found, now, site.table);
+    let on_gap = claim.on_gap.unwrap_or(by_lapse);
+    let waits = on_gap != OnGap::Grant && candidate.must_wait(site.table);
+    let Some((route, gap)) = candidate.suspect_in(site.table) else {
+        // New requests look the same, and a doubt for each would bury the operator.
+        return if waits { unless_observed(claim, held_back(FIELD, REFUSAL_OF_UNDATED)) } else { decided };
     };
-    match claim.on_gap.unwrap_or(by_lapse) {
+
+    // The end of this gap must not free a key that waits for another one.
+    let route = if waits { Suspect::UNTIL_IMPORTED } else { route };
+    let is_own = candidate.known.is_some_and(|known| known.lost == Some(gap));
+    let (refusal, reason) = if is_own { (REFUSAL_OF_LOST, LOST_REASON) } else { (REFUSAL, reason) };
+    match on_gap {
         OnGap::Grant => take_over(granted, record),
-        OnGap::Refuse => unless_observed(claim, held_back(FIELD, REFUSAL)),
-        OnGap::InDoubt => unless_observed(claim, doubt((claim, record), found, route, site)),
+        // The standby may still send the lost record back, and a doubt would pass for newer than that.
+        OnGap::InDoubt if is_own && gap.is_shown() && site.route.is_some() => {
+            unless_observed(claim, held_back(FIELD, refusal))
+        }
+        OnGap::Refuse => unless_observed(claim, held_back(FIELD, refusal)),
+        OnGap::InDoubt => unless_observed(claim, doubt((claim, record), found, route, reason, now)),
     }
 }
 
@@ -150,9 +283,9 @@ fn doubt(
     (claim, granted): (&Claim, &Record),
     found: Option<&Record>,
     route: u64,
-    site: Site<'_>,
+    reason: &str,
+    now: LogTime,
 ) -> Transition {
-    let now = site.at.time;
     let last = found.filter(|found| found.incarnation == granted.incarnation);
     let open = last.and_then(|last| if let State::Open(open) = &last.state { Some(open) } else { None });
     let lapse = open.filter(|open| open.cause == OpenCause::Lapsed).map(|open| open.since);
@@ -185,8 +318,7 @@ fn doubt(
         // The claim has held nothing, so its retry must not hear that its claim has ended.
         record.nonce = Nonce::try_from([u8::MAX; 16]).unwrap_or(record.nonce);
     }
-    let is_lost = site.route.is_none() && found.is_some_and(|it| it.token < site.lost_below);
-    record.release_reason = Reason::new(if is_lost { LOST_REASON } else { DOUBT_REASON }).ok();
+    record.release_reason = Reason::new(reason).ok();
     let (token, attempt, revision) = (record.token, record.attempt, record.revisions().map(|it| it.last));
     Transition::put(Reply::InDoubt(InDoubtReply { token, attempt, since, checkpoint, revision }), record)
 }
@@ -241,14 +373,28 @@ pub(super) fn clear(
     // And an outcome whose claim has not come with them is a run.
     let has_run = site.format >= 4 && record.conflicts().is_some();
     if has_run || site.table.gaps(address).any(|(_, gap)| suspect.first_sent < gap.end) {
+        let route = if has_run || site.format < losses::FORMAT { 0 } else { Suspect::UNTIL_IMPORTED };
         let mut kept = record.clone();
-        kept.routed.iter_mut().for_each(|it| it.suspect = Some(Suspect { route: 0, ..suspect }));
+        kept.routed.iter_mut().for_each(|it| it.suspect = Some(Suspect { route, ..suspect }));
         return Transition::put(Reply::Ignored, kept);
     }
+    end_doubt(record, suspect, site.at.time)
+}
+
+/// The same once an operator has imported all gaps over the record.
+pub(super) fn clear_imported(token: Token, found: Option<&Record>, now: LogTime) -> Transition {
+    let doubtful = found.filter(|record| record.token == token && record.is_only_suspect());
+    match doubtful.and_then(|record| Some((record, record.gap_doubt()?))) {
+        Some((record, suspect)) => end_doubt(record, suspect, now),
+        None => Transition::keep(Reply::Ignored),
+    }
+}
+
+fn end_doubt(record: &Record, suspect: Suspect, now: LogTime) -> Transition {
     let (cause, since) = match (suspect.is_placeholder, suspect.is_vouched) {
         (false, _) => (OpenCause::Lapsed, record.state.since()),
-        (true, false) => (OpenCause::Released, site.at.time),
-        (true, true) => (OpenCause::Vouched, site.at.time),
+        (true, false) => (OpenCause::Released, now),
+        (true, true) => (OpenCause::Vouched, now),
     };
     let checkpoint = record.state.checkpoint().cloned().unwrap_or_default();
     let open = Open { cause, since, checkpoint, marked: record.state.is_marked() };
@@ -260,11 +406,11 @@ pub(super) fn clear(
 pub enum GapReply {
     /// It was suspect, and put in doubt.
     InDoubt,
-    /// It was suspect, and refused.
+    /// It was suspect or undated, and refused.
     Refused,
     /// It was suspect, and granted as a takeover.
     Granted,
-    /// It had no `first_sent`, found no record, and was granted.
+    /// It had no date, found no record, and was granted.
     Undated,
 }
 
@@ -274,18 +420,17 @@ pub fn gap_reply<'a>(step: &Step<'_>, table: &'a RouteTable) -> Option<(&'a supe
     let (Verb::Claim(claim), address, now) = (&step.command.verb, &step.command.address, step.at.time) else {
         return None;
     };
-    table.gaps(address).find(|(_, gap)| !is_forgotten(claim, *gap, now))?;
+    table.gaps(address).next()?;
     let found = step.found.and_then(|record| record.settle(now));
-    let format = table.format_of(step.command);
-    let was_suspect =
-        || table.gaps(address).any(|(_, gap)| is_suspect(claim, found.as_deref(), gap, now, format));
+    let candidate = Candidate::of(claim, step.command, found.as_deref(), now, table);
+    candidate.gaps(table).next()?;
+
+    let is_undated = || candidate.gaps(table).any(|(_, gap)| candidate.finding(gap) == Finding::Undated);
     let reply = match (step.reply, step.change) {
         (Reply::InDoubt(_), Change::Put(_)) => GapReply::InDoubt,
-        (Reply::Error(refusal), _) if refusal.text == REFUSAL => GapReply::Refused,
-        (Reply::Granted(_), Change::Put(_)) if was_suspect() => GapReply::Granted,
-        (Reply::Granted(granted), Change::Put(_)) if claim.first_sent.is_none() && !granted.takeover => {
-            GapReply::Undated
-        }
+        (Reply::Error(refusal), _) if refusal.field.as_deref() == Some(FIELD) => GapReply::Refused,
+        (Reply::Granted(_), Change::Put(_)) if candidate.suspect_in(table).is_some() => GapReply::Granted,
+        (Reply::Granted(granted), Change::Put(_)) if !granted.takeover && is_undated() => GapReply::Undated,
         _ => return None,
     };
     let lasting =

@@ -8,6 +8,7 @@ use super::votes::Extension;
 use crate::address::Address;
 use crate::command::{Claim, Command, Verb};
 use crate::error::{ErrorCode, Refusal};
+use crate::policy::Terms;
 use crate::tagged;
 use crate::time::LogTime;
 use crate::token::Token;
@@ -19,20 +20,82 @@ use bincode::error::{DecodeError, EncodeError};
 use bincode::{Decode, Encode};
 use std::sync::Arc;
 
-/// The writes of an earlier home that this region may lack.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+/// The writes that a shard may lack: those of an earlier home, or its own from before a loss.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Gap {
     /// All of them were requested before this time.
     pub end: LogTime,
     /// All their tokens are below this one.
     pub floor: Token,
+    /// The end of the part for which something shows a loss; zero if the gap is only assumed. Only that part stops undated claims.
+    pub shown_until: LogTime,
 }
 
+/// Stands in the place of the end if a `shown_until` follows.
+const SHOWN: LogTime = LogTime(u64::MAX);
+
+impl Encode for Gap {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        if self.is_shown() || self.end == SHOWN {
+            (SHOWN, self.shown_until).encode(encoder)?;
+        }
+        (self.end, self.floor).encode(encoder)
+    }
+}
+
+impl<C> Decode<C> for Gap {
+    fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        let end = LogTime::decode(decoder)?;
+        if end != SHOWN {
+            return Ok(Self::assumed(end, Token::decode(decoder)?));
+        }
+
+        let (shown_until, end, floor) = Decode::decode(decoder)?;
+        let gap = Self { end, floor, shown_until };
+        if gap.is_shown() || end == SHOWN { Ok(gap) } else { Err(DecodeError::Other("shown_until")) }
+    }
+}
+
+bincode::impl_borrow_decode!(Gap);
+
 impl Gap {
+    /// A gap for which nothing shows a loss.
+    #[must_use]
+    pub fn assumed(end: LogTime, floor: Token) -> Self {
+        Self { end, floor, shown_until: LogTime::ZERO }
+    }
+
+    /// This gap, with a loss shown up to its end. From command format 5.
+    #[must_use]
+    pub fn shown(self) -> Self {
+        Self { shown_until: self.end, ..self }
+    }
+
+    /// This gap, with no loss shown.
+    #[must_use]
+    pub fn only_assumed(self) -> Self {
+        Self::assumed(self.end, self.floor)
+    }
+
+    /// Whether something shows a loss.
+    #[must_use]
+    pub fn is_shown(self) -> bool {
+        self.shown_until > LogTime::ZERO
+    }
+
     /// The smallest gap that includes both.
     #[must_use]
     pub fn join(self, other: Self) -> Self {
-        Self { end: self.end.max(other.end), floor: self.floor.max(other.floor) }
+        Self {
+            end: self.end.max(other.end),
+            floor: self.floor.max(other.floor),
+            shown_until: self.shown_until.max(other.shown_until),
+        }
+    }
+
+    /// Whether nothing that ran in it under these terms would be remembered by now.
+    pub(super) fn is_forgotten(self, terms: Terms, now: LogTime) -> bool {
+        self.end.after(terms.retention_success_ms).after(terms.memory_ms).has_passed_at(now)
     }
 }
 
@@ -228,6 +291,12 @@ impl RouteTable {
         let lasting = self.lasting_gaps.iter().filter(|(prefix, _)| prefix.covers(address));
         let open = self.find(address).and_then(|it| Some((it.route.id, it.gap?)));
         lasting.map(|(_, gap)| (0, *gap)).chain(open)
+    }
+
+    /// Whether any of its gaps is shown.
+    pub(super) fn shows_loss(&self) -> bool {
+        let lasting = self.lasting_gaps.iter().map(|(_, gap)| *gap);
+        self.routes.iter().filter_map(|it| it.gap).chain(lasting).any(Gap::is_shown)
     }
 
     /// The format whose rules apply to a command: its own, or that of its route if that is older.

@@ -44,7 +44,7 @@ impl Extension {
     /// Where the writes under it end, by any clock.
     #[must_use]
     pub fn gap(self, max_skew_ms: u64) -> Gap {
-        Gap { end: self.horizon.after(max_skew_ms), floor: self.ceiling }
+        Gap::assumed(self.horizon.after(max_skew_ms), self.ceiling)
     }
 }
 

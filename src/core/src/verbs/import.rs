@@ -1,13 +1,13 @@
 //! import: make a record for what ran elsewhere.
 //!
-//! What is there wins. An import makes an absent record, replaces an open one, gives an imported doubt its outcome, and
+//! What is there wins. An import makes an absent record, replaces an open one or a gap's doubt, gives an imported doubt its outcome, and
 //! lengthens the memory of what was imported. With revisions it also raises `current` and `floor`, and a higher revision
 //! replaces a lower one that no caller here still has to answer for. So a repeated import changes nothing, and the order of an entity's rows does not matter.
 
 use crate::command::Import;
 use crate::error::Invalid;
 use crate::outcome::OutcomeClass;
-use crate::record::{History, Matching, OpenCause, Record, State};
+use crate::record::{History, Lag, Matching, OpenCause, Record, State};
 use crate::reply::{Exists, Reply};
 use crate::time::LogTime;
 use crate::transition::{Scene, Transition};
@@ -19,6 +19,16 @@ const AHEAD_MAX_MS: u64 = 5 * 60 * 1000;
 pub(crate) fn apply(import: &Import, scene: &Scene<'_>) -> Transition {
     let transition = decide(&import.record, scene);
     if import.dry_run { Transition::keep(transition.reply) } else { transition }
+}
+
+impl Import {
+    /// Moves a record from the wall clock back to a log time that is held, if it would otherwise count as in the future.
+    pub fn allow_for(&mut self, lag: Lag) {
+        let ahead_ms = self.record.state.since().left_at(lag.now);
+        if ahead_ms > AHEAD_MAX_MS / 2 {
+            self.record = earlier(self.record.clone(), ahead_ms.min(lag.ms));
+        }
+    }
 }
 
 fn decide(imported: &Record, scene: &Scene<'_>) -> Transition {
@@ -37,7 +47,8 @@ fn decide(imported: &Record, scene: &Scene<'_>) -> Transition {
         return Transition::put(Reply::Imported(new.state.kind()), new.into_owned());
     };
     // A result is compared even if its retention is over.
-    let (is_replaced, same) = (replaces(&new, found), is_same(&brought, found));
+    let (is_replaced, same) =
+        (replaces(&new, found) || answers_gap(&new, found, scene), is_same(&brought, found));
     let mut record = if is_replaced { joined(&new, found) } else { joined(found, &new) };
     if same && !is_replaced {
         lengthen_memory(&mut record, &new);
@@ -120,6 +131,17 @@ fn replaces(new: &Record, found: &Record) -> bool {
         }
         (_, State::InDoubt(_) | State::Completed(_) | State::Spent(_)) => false,
     }
+}
+
+/// Whether the import tells of a run for which a gap has only raised a doubt. Closing the gap would release that doubt.
+fn answers_gap(new: &Record, found: &Record, scene: &Scene<'_>) -> bool {
+    let may_have_run = matches!(new.state, State::Completed(_) | State::Spent(_) | State::InDoubt(_));
+    let is_plain = found.conflicts().is_none() && !found.ancestry().needs_verdict;
+    scene.format >= crate::regions::losses::FORMAT
+        && found.gap_doubt().is_some()
+        && is_plain
+        && may_have_run
+        && order(new, found) != Some(Ordering::Less)
 }
 
 /// `winner`, with the revisions of both records if both have some.

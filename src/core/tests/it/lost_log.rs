@@ -6,17 +6,19 @@ use hapax_core::{Command, LogTime, ReadAt, ReadRights, Reply, StateKind, Token, 
 
 const END: u64 = 10 * LEASE;
 
+/// The claim of a cluster that is held. From format 5, the scripts `loss_*` apply.
 fn dated(call: u8, sent: u64) -> Command {
-    claim_with(call, |claim| {
+    let claim = claim_with(call, |claim| {
         claim.first_sent = Some(LogTime(sent));
         claim.terms.memory_ms = 100 * END;
         claim.terms.abandoned_ms = 100 * END;
-    })
+    });
+    Command { format: 4, ..claim }
 }
 
 /// All up to this token is from before the loss.
 fn lost_after(token: Token) -> Gap {
-    Gap { end: LogTime(END), floor: (token.as_u64() + 1).into() }
+    Gap::assumed(LogTime(END), (token.as_u64() + 1).into())
 }
 
 fn at(time: u64) -> ReadAt {
@@ -76,7 +78,7 @@ fn a_doubt_from_before_a_gap_is_no_older_than_its_end() {
     };
     for reply in [claimed, got] {
         assert_eq!(since(reply.clone(), lost_after(token)), END);
-        assert_eq!(since(reply, Gap { end: LogTime(END), floor: token }), 1 + LEASE);
+        assert_eq!(since(reply, Gap::assumed(LogTime(END), token)), 1 + LEASE);
     }
 }
 

@@ -153,9 +153,11 @@ fn after_a_restore_a_revision_that_was_first_sent_before_it_is_too_old() {
     let mut world = World::new();
     let token = world.grant(1, &claim(1, 7, 1));
     world.run(1, &complete(token));
-    let seeded = hapax_core::regions::Gap { end: LogTime(5), floor: u64::MAX.into() };
+    let seeded = hapax_core::regions::Gap::assumed(LogTime(5), u64::MAX.into());
     let at = hapax_core::ReadAt { applied: LogTime(6), stamp: LogTime(6) };
-    let lost = |command| hapax_core::read_lost(world.record(), &command, at, seeded);
+    let lost = |command| {
+        hapax_core::read_lost(world.record(), &hapax_core::Command { format: 4, ..command }, at, seeded)
+    };
     assert_eq!(lost(claim(2, 8, 4)), Some(Reply::TooOld));
     assert_eq!((lost(claim(2, 8, 5)), lost(claim(2, 7, 1))), (None, None));
 }

@@ -3,7 +3,7 @@
 //!
 //! A script's log time starts at 0. Times and durations are written `250ms`, `30s`, `1h30m`,
 //! `7d`; tokens are called `t1`, `t2`, … in the order in which they were granted, and `t0` is no
-//! token. Every command is an entry of its own.
+//! token. Every command is an entry of its own. The key `v7:TIME` is a UUID of version 7 from that time.
 
 use crate::tell;
 use crate::world::{Map, address_of, fingerprint, nonce, outcome};
@@ -16,10 +16,12 @@ use hapax_core::policy::{Mode, OnGap, OnLapse};
 use hapax_core::portable::{
     PortableCompleted, PortableDoubt, PortableOpen, PortableRequest, PortableSpent, PortableState,
 };
+use hapax_core::regions::{Closing, Gap, Losses, Prefix, RegionVerb};
 use hapax_core::request::ImportAsk;
 use hapax_core::{
-    Blob, Forms, Label, LogTime, Outcome, OutcomeClass, Policy, Portable, Principal, ReadAt, ReadRights,
-    Reason, Reply, Revision, Revisions, ShardState, Token, Trace, apply_batch, read_get, read_verb,
+    Blob, Dated, Forms, Label, Lag, LogTime, Outcome, OutcomeClass, Policy, Portable, Principal, ReadAt,
+    ReadRights, Reason, Reply, Revision, Revisions, ShardState, Token, Trace, apply_batch, read_get,
+    read_verb,
 };
 use std::error::Error;
 
@@ -34,6 +36,12 @@ pub(crate) struct Script {
     last: Option<Command>,
     /// The key of commands that name none.
     pub(crate) key: String,
+    /// What `backup` has saved, and `restore` brings back.
+    backup: Map,
+    losses: Losses,
+    lost: Option<Gap>,
+    /// How far the leader's wall clock is ahead of log time.
+    lag_ms: u64,
 }
 
 impl Script {
@@ -46,6 +54,10 @@ impl Script {
             tokens: Vec::new(),
             last: None,
             key: "order-1".to_owned(),
+            backup: Map::default(),
+            losses: Losses::default(),
+            lost: None,
+            lag_ms: 0,
         }
     }
 
@@ -57,8 +69,42 @@ impl Script {
         }
     }
 
-    fn apply(&mut self, command: Command) -> Result<String, Failure> {
+    fn wall(&self) -> LogTime {
+        LogTime(self.now + self.lag_ms)
+    }
+
+    fn restore(&mut self) {
+        self.records = self.backup.clone();
+        self.state.epoch += 1;
+        self.losses = Losses::restored(Some(&self.losses), None, self.wall());
+        self.lost = Token::of_grant(self.state.epoch, 0, 0).map(|floor| Gap::assumed(self.wall(), floor));
+    }
+
+    /// Closes the gap, and ends the doubts that a leader would.
+    fn close(&mut self, under: &Prefix, how: Closing) -> Result<String, Failure> {
+        self.losses.gaps(None).iter().for_each(|gap| self.losses.close(gap, under, how));
+
+        let mut told = String::new();
+        for (address, record) in self.records.0.clone() {
+            let known = self.losses.over(&address, self.lost, self.wall());
+            if record.is_only_suspect() && !known.may_lack(None, &address, record.terms, LogTime(self.now)) {
+                told += &format!("{} ", tell::token(record.token, &self.tokens));
+                told += &self.apply(RegionVerb::ClearImported(record.token).on(address))?;
+                told.push('\n');
+            }
+        }
+        Ok(told)
+    }
+
+    fn apply(&mut self, mut command: Command) -> Result<String, Failure> {
         self.last = Some(command.clone());
+        match &mut command.verb {
+            Verb::Claim(claim) if self.lost.is_some() => {
+                claim.gaps = Some(Box::new(self.losses.over(&command.address, self.lost, self.wall())));
+            }
+            Verb::Import(import) => import.allow_for(Lag { now: LogTime(self.now), ms: self.lag_ms }),
+            _ => {}
+        }
         let batch = Batch { time: LogTime(self.now), commands: vec![command] };
         let index = self.state.index + 1;
         let replies = apply_batch(&mut self.state, &batch, index, &mut self.records)?;
@@ -68,7 +114,7 @@ impl Script {
         {
             self.tokens.push(granted.token);
         }
-        if let (Reply::Imported(_), Some(record)) =
+        if let (Reply::Imported(_) | Reply::InDoubt(_), Some(record)) =
             (&replies[0], self.records.0.get(&batch.commands[0].address))
             && !self.tokens.contains(&record.token)
         {
@@ -167,8 +213,13 @@ impl Script {
             mark: args.next_pos() == Some("mark"),
             on_gap: self.policy.on_gap,
             forgotten_at: args.take_key("forgotten_at").map(duration).transpose()?.map(LogTime),
-            dated: None,
+            dated: match (args.take_key("created"), args.take_key("queued")) {
+                (Some(time), _) => Some(Dated::Created(LogTime(duration(time)?))),
+                (None, Some(time)) => Some(Dated::Queued(LogTime(duration(time)?))),
+                (None, None) => None,
+            },
             lacks_id: false,
+            gaps: None,
         })
     }
 
@@ -304,8 +355,28 @@ impl Runner for Script {
                 String::new()
             }
             "key" => {
-                args.next_pos().ok_or("which?")?.clone_into(&mut self.key);
+                self.key = key_of(args.next_pos().ok_or("which?")?)?;
                 String::new()
+            }
+            "lag" => {
+                self.lag_ms = duration(args.next_pos().ok_or("how far?")?)?;
+                String::new()
+            }
+            "backup" => {
+                self.backup = self.records.clone();
+                String::new()
+            }
+            "restore" => {
+                self.restore();
+                String::new()
+            }
+            "close" => {
+                let how = match args.next_pos() {
+                    Some("imported") => Closing::Imported,
+                    Some("accepted") => Closing::Accepted,
+                    _ => return Err("imported or accepted?".into()),
+                };
+                self.close(&Prefix::new(args.take_key("tenant").unwrap_or("*"))?, how)?
             }
             "again" => self.apply(self.last.clone().ok_or("nothing was sent")?)?,
             "get" => {
@@ -317,7 +388,7 @@ impl Runner for Script {
                 let address = address_of(
                     args.take_key("tenant").unwrap_or("acme"),
                     args.take_key("operation").unwrap_or("pay"),
-                    args.take_key("key").unwrap_or(&self.key),
+                    &key_of(args.take_key("key").unwrap_or(&self.key))?,
                 );
                 let principal = Principal::new(args.take_key("by").unwrap_or(""))?;
                 let not_after = args.take_key("not_after").map(duration).transpose()?.map(LogTime);
@@ -350,6 +421,12 @@ fn outcome_of(args: &mut ArgumentConsumer<'_>) -> Result<Outcome, Failure> {
         return Ok(Outcome { class, ..crate::world::omitted(length.parse()?) });
     }
     Ok(outcome(class, args.next_pos().ok_or("with what result?")?))
+}
+
+fn key_of(name: &str) -> Result<String, Failure> {
+    let Some(time) = name.strip_prefix("v7:") else { return Ok(name.to_owned()) };
+    let ms = duration(time)?;
+    Ok(format!("{:08x}-{:04x}-7000-8000-000000000001", ms >> 16, ms & 0xffff))
 }
 
 /// Requests, calls and field values are told apart by their first letter.

@@ -180,6 +180,7 @@ pub(crate) fn claim_with(n: u8, with: impl FnOnce(&mut Claim)) -> Command {
         forgotten_at: None,
         dated: None,
         lacks_id: false,
+        gaps: None,
     };
     with(&mut claim);
     command(Verb::Claim(claim))

@@ -1,6 +1,7 @@
 //! What all parts of a node know of regions: the configuration, the applied routes, and counts.
 
-use hapax_core::regions::{GapReply, Prefix, RouteTable};
+use hapax_core::regions::{GapReply, Prefix, RouteTable, is_undated};
+use hapax_core::{Change, Reply, Step, Verb};
 use hapax_wire::ClusterId;
 use parking_lot::{Mutex, RwLock};
 use std::collections::BTreeMap;
@@ -95,6 +96,10 @@ impl UncheckedRoutes {
 pub enum RouteCount {
     /// Claims for which a gap has meant this.
     Gap(GapReply),
+    /// Claims that it has granted.
+    Granted,
+    /// Those of them that had no date.
+    GrantedUndated,
     /// Calls that it has replayed as the standby.
     Replayed,
     /// Calls that it has forwarded to the home.
@@ -124,6 +129,18 @@ impl NodeRoutes {
             None => counts.entry(route.clone()).or_default(),
         };
         *of_route.entry(what).or_default() += more;
+    }
+
+    /// Counts a step that grants a claim, and whether that would wait after a failover.
+    pub fn count_grant(&self, route: &Prefix, step: &Step<'_>) {
+        if let (Verb::Claim(claim), Reply::Granted(_), Change::Put(_)) =
+            (&step.command.verb, step.reply, step.change)
+        {
+            self.count(route, RouteCount::Granted, 1);
+            if is_undated(claim, &step.command.address) {
+                self.count(route, RouteCount::GrantedUndated, 1);
+            }
+        }
     }
 
     /// The counts of each route, including the routes without any.

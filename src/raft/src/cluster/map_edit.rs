@@ -13,7 +13,7 @@ use hapax_core::{
     Principal, RESERVED_TENANT, Reason, Refusal, Reply, Request, StateKind, Tenant, Token,
 };
 use hapax_wire::map::{Change, Map, MapError};
-use hapax_wire::version::{VERSION_OF_MAPS, format_of};
+use hapax_wire::version::{VERSION_OF_GAPS, VERSION_OF_MAPS, format_of};
 use parking_lot::Mutex;
 use std::io;
 use std::sync::Arc;
@@ -115,7 +115,13 @@ pub(super) async fn edit_by(
     changes: &(dyn Fn(&Map) -> Vec<Change> + Sync),
     within: Duration,
 ) -> Result<Arc<Map>, EditError> {
-    edit_with(router, &|map| map.with(&changes(map)), within).await
+    let links = &router.context().links;
+    let next_of = |map: &Map| {
+        // A recovery opens its gap in the same version. The lost nodes are not waited for: the level keeps them out.
+        let knows_gaps = map.losses().is_some() || links.all_connected_speak(VERSION_OF_GAPS);
+        Ok(map.with(&changes(map))?.map(|next| if knows_gaps { next.noting_recoveries(map) } else { next }))
+    };
+    edit_with(router, &next_of, within).await
 }
 
 /// The same for any function that makes the next version.
@@ -133,6 +139,7 @@ pub(crate) async fn edit_with(
         let why = match next_of(&map) {
             Ok(Some(next))
                 if next.level > map.level
+                    && !(next.losses().is_some() && context.links.all_connected_speak(next.level))
                     && format_of(next.level) > context.links.format().max(format_of(VERSION_OF_MAPS)) =>
             {
                 return Err(EditError::OldNode);

@@ -141,7 +141,7 @@ pub(super) async fn commit_here(
     replica: &Replica,
     commands: Vec<Command>,
 ) -> Result<Vec<Reply>, Refusal> {
-    let format = region.context().links.format();
+    let format = region.context().format();
     if commands.iter().any(|command| command.verb.format() > format) {
         let why = "not every node of the cluster runs a version with this command about routes";
         return Err(Refusal::definite(ErrorCode::Version, why));

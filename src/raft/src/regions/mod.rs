@@ -35,7 +35,7 @@ use crate::base::call::{Call, Caller};
 use crate::router::{OtherRegions, Router};
 use futures_util::future::BoxFuture;
 use hapax_core::regions::orders::{RegionStatus, RouteChange};
-use hapax_core::regions::{Prefix, RegionVerb, SettleSeen};
+use hapax_core::regions::{Closing, GapStatus, Prefix, RegionVerb, SettleSeen};
 use hapax_core::split::Slice;
 use hapax_core::{Access, Address, ErrorCode, META_SHARD, Refusal, Reply, Token};
 use hapax_host::net::TcpListener;
@@ -46,7 +46,7 @@ use local::LocalRegion;
 use refusals::{invalid, unexpected_reply};
 use std::sync::Arc;
 use supervisor::Supervisor;
-use tasks::{changes, status};
+use tasks::{changes, gaps, status};
 
 /// A node's part in the routes of its cluster.
 pub struct Regions {
@@ -113,6 +113,28 @@ impl Regions {
         self.local.ask_again(META_SHARD, Task::Status).await?;
         let timeout = changes::CHANGE_TIMEOUT + TASK_TIMEOUT;
         self.status_in(self.local.ask(META_SHARD, Task::Change((route, change)), timeout).await?)
+    }
+
+    /// The gaps that are not imported, as far as this node knows.
+    #[must_use]
+    pub fn gaps(&self) -> Vec<GapStatus> {
+        gaps::known(&self.local)
+    }
+
+    /// Closes the gaps over the tenants under a prefix; returns them as they were.
+    ///
+    /// # Errors
+    /// A definite refusal if nothing was changed; otherwise the order can be repeated.
+    pub async fn close_gaps(&self, under: &Prefix, how: Closing) -> Result<Vec<GapStatus>, Refusal> {
+        gaps::close(&self.local, under, how).await
+    }
+
+    /// Opens a gap over all tenants, and lifts all tokens into an epoch above their own and that of `seen`.
+    ///
+    /// # Errors
+    /// As for [`Regions::close_gaps`].
+    pub async fn declare_loss(&self, seen: Token) -> Result<(), Refusal> {
+        gaps::declare(&self.local, seen).await
     }
 
     fn status_in(&self, reply: RoutesReply) -> Result<RegionStatus, Refusal> {

@@ -25,9 +25,10 @@ use crate::shard::serve::stopwatch::Stopwatch;
 use crate::shard::tasks::health_watch;
 use follow::Proxy;
 use futures_util::future::BoxFuture;
+use hapax_core::regions::losses;
 use hapax_core::{
-    Access, Answer, ErrorCode, LeaderHint, LogTime, META_SHARD, Prepared, ReadRights, Refusal, Reply, Trace,
-    Verb, prepare_request,
+    Access, Answer, Command, Dated, ErrorCode, LeaderHint, LogTime, META_SHARD, Prepared, ReadRights,
+    Refusal, Reply, Trace, Verb, prepare_request,
 };
 use hapax_store::address_map::AddressSet;
 use hapax_wire::ids::{NodeId, ReplicaId};
@@ -281,7 +282,7 @@ impl Router {
             }
         };
         let principal = caller.principal();
-        let format = self.context().links.format();
+        let format = self.context().format();
         let (work, wait_ms) = match prepare_request(&call.request, principal, reads, &policies.index, format)
         {
             Ok(Prepared::Command { mut command, wait_ms, quota }) => {
@@ -301,6 +302,9 @@ impl Router {
                     {
                         claim.forgotten_at = Some(LogTime::ZERO);
                     }
+                }
+                if format >= losses::FORMAT {
+                    self.note_gaps(shard, &mut command, (policies, known));
                 }
                 (Work::Command { command: Box::new(command), quota }, wait_ms)
             }
@@ -322,6 +326,37 @@ impl Router {
         let caller = Arc::clone(caller);
         let (id, trace, stopwatch) = (call.id, call.trace, Stopwatch::start(arrived));
         Some(QueuedCall { caller, id, verb, arrived, deadline, wait_until, share, trace, stopwatch, work })
+    }
+
+    /// Adds to a command what only the leader knows: the gaps over a claim, and how far the wall clock is ahead of log time.
+    fn note_gaps(
+        &self,
+        shard: u32,
+        command: &mut Command,
+        (policies, known): (&Arc<ActivePolicies>, &KnownPast),
+    ) {
+        let replica = || self.replicas.of(shard);
+        match &mut command.verb {
+            Verb::Claim(claim) => {
+                claim.gaps = replica().and_then(|it| it.state().known_gaps(&command.address)).map(Box::new);
+
+                // Log time may be held, or a shorter memory may have ended the record.
+                if let Some(Dated::Queued(queued)) = &mut claim.dated {
+                    let end = queued.after(claim.terms.retention_success_ms).after(claim.terms.memory_ms);
+                    let end =
+                        known.forgotten_at(&command.address, *queued, policies).map_or(end, |it| it.min(end));
+                    if end.has_passed_at(LogTime(self.context().env.clock.wall_ms())) {
+                        *queued = LogTime::ZERO;
+                    }
+                }
+            }
+            Verb::Import(import) => {
+                if let Some(lag) = replica().and_then(|it| it.state().lag()) {
+                    import.allow_for(lag);
+                }
+            }
+            _ => {}
+        }
     }
 
     /// Whether a call is for a version of the map that the meta shard has lost. Answered as absent, it would prove an old map

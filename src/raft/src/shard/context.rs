@@ -18,6 +18,7 @@ use crate::shard::serve::group_commit::GroupCommit;
 use crate::shard::serve::payload_memory::Payloads;
 use crate::transport::links::Links;
 use hapax_core::META_SHARD;
+use hapax_core::regions::losses;
 use hapax_host::env::Env;
 use hapax_store::log::Log;
 use hapax_store::records::{Counting, RecordStore};
@@ -85,6 +86,17 @@ pub struct Context {
 }
 
 impl Context {
+    /// The newest command format that may be proposed. A map with losses admits no node that lacks their format, even if this
+    /// node has not heard from all.
+    #[must_use]
+    pub fn format(&self) -> u8 {
+        let format = self.links.format();
+        if format < losses::FORMAT && self.map.now().losses().is_some() {
+            return self.links.note_format(losses::FORMAT);
+        }
+        format
+    }
+
     /// Whether a replica of this shard that is being opened keeps counts for quotas.
     #[must_use]
     pub fn counting(&self, shard: u32) -> Counting {

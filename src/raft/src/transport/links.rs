@@ -94,8 +94,13 @@ impl Links {
     /// block its own replacement; if it returns, the level of the map keeps it out.
     #[must_use]
     pub fn has_old_node(&self) -> bool {
-        self.me.versions.max < VERSION_OF_MAPS
-            || self.all().iter().any(|link| link.is_up() && !link.speaks(VERSION_OF_MAPS))
+        !self.all_connected_speak(VERSION_OF_MAPS)
+    }
+
+    /// Whether this node and all connected ones speak a version.
+    #[must_use]
+    pub fn all_connected_speak(&self, version: u16) -> bool {
+        self.me.versions.max >= version && self.all().iter().all(|link| !link.is_up() || link.speaks(version))
     }
 
     fn configured(&self, name: &str) -> Option<&PeerConfig> {

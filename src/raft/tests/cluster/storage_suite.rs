@@ -15,7 +15,9 @@ use hapax_raft::shard::consensus::state_machine::StateMachine;
 use hapax_store::disk::{Disk, RealDisk, SimDisk};
 use hapax_store::log::{GroupId, GroupLog, Log, LogConfig, LogEntry, LogError, LogPosition};
 use hapax_store::records::{EngineKind, MemoryEngine, RecordConfig, RecordStore};
+use hapax_wire::ClusterId;
 use hapax_wire::ids::NodeId;
+use hapax_wire::map::Map;
 use openraft::StorageError;
 use openraft::storage::RaftStateMachine;
 use openraft::testing::log::{StoreBuilder, Suite};
@@ -139,6 +141,7 @@ fn shard(records: &RecordStore) -> ReplicaState {
         held: Arc::new(HeldFile::open(Arc::new(disk), "/node".as_ref())),
         routes: Default::default(),
         seeded: None,
+        map: watch::channel(Arc::new(Map::founded(ClusterId([1; 16]), 1, &[], &[]))).1,
         node_routes: Default::default(),
         shard: 0,
         replica,

@@ -1,4 +1,4 @@
-//! Logs what happens to routes: operators' orders and looks at conflicts, and what the region becomes.
+//! Logs what happens to routes and gaps: operators' orders and looks at conflicts, and what the region becomes.
 
 use super::Audit;
 use super::line_format::{Entry, Event};
@@ -11,7 +11,7 @@ impl Audit {
     /// Runs an order, only after its line, with these further fields, is on disk.
     pub(crate) async fn region_order<T>(
         &self,
-        (verb, what): (&str, Vec<(&'static str, String)>),
+        (verb, what): (String, Vec<(&'static str, String)>),
         caller: &Caller,
         order: impl Future<Output = Result<T, Refusal>>,
     ) -> Result<T, Refusal> {
@@ -20,7 +20,7 @@ impl Audit {
             ("client", Some(caller.principal().as_str().to_owned()).filter(|name| !name.is_empty())),
             ("certificate", origin.certificate.as_ref().map(|digest| show_hex(digest))),
             ("from", origin.from.map(|from| from.to_string())),
-            ("verb", Some(format!("region_{verb}"))),
+            ("verb", Some(verb)),
         ];
         let fields = fields.into_iter().chain(what.into_iter().map(|(name, value)| (name, Some(value))));
         let mut entry = Entry::new(Event::Asked);

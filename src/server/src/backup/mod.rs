@@ -14,6 +14,7 @@ pub mod series;
 use crate::text::sha256;
 use crate::text::values::show_hex;
 use anyhow::{Context as _, bail, ensure};
+use hapax_core::LogTime;
 use hapax_core::split::Slice;
 use hapax_store::disk::{Disk as _, RealDisk, read_file, replace_file};
 use hapax_store::records::SnapshotReader;
@@ -55,6 +56,9 @@ pub struct Manifest {
     pub routes: Vec<RouteCopy>,
     #[serde(default)]
     lags: Lags,
+    /// Where clients reached the nodes. A restore checks that none of them still answers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub client_addrs: Vec<String>,
 }
 
 impl Manifest {
@@ -67,6 +71,12 @@ impl Manifest {
     pub fn slices(&self, founded: u32) -> Option<Vec<Slice>> {
         let slices = self.shards.iter().map(|file| file.slice(founded)).collect::<Option<Vec<_>>>()?;
         Slice::cover(slices.iter().copied(), founded).then_some(slices)
+    }
+
+    /// It has all that was acknowledged before this time; `None` if a copy of a route is partial or has a gap.
+    pub(crate) fn whole_until(&self) -> Option<LogTime> {
+        let copies = self.routes.iter().map(|copy| copy.reached_ms.filter(|_| copy.gap_ends_ms.is_empty()));
+        copies.fold(Some(self.began_ms), Option::min).map(LogTime)
     }
 
     /// The size of the files of all shards.
@@ -100,6 +110,16 @@ impl ShardFile {
     pub fn slice(&self, founded: u32) -> Option<Slice> {
         Slice::new(self.shard, self.modulus.unwrap_or(founded)).ok()
     }
+}
+
+/// The cluster that a backup is of.
+pub struct Origin<'a> {
+    /// Its map.
+    pub map: &'a Map,
+    /// Its founding, unless its version does not report one.
+    pub founding: Option<FoundingId>,
+    /// Where clients reach its nodes.
+    pub client_addrs: Vec<String>,
 }
 
 /// The directory of a backup.
@@ -188,8 +208,7 @@ impl Backup {
     /// Completes the backup. The files of the shards must be synced.
     pub fn finish(
         &self,
-        map: &Map,
-        founding: Option<FoundingId>,
+        Origin { map, founding, client_addrs }: Origin<'_>,
         began_ms: u64,
         shards: Vec<ShardFile>,
         routes: Vec<RouteCopy>,
@@ -200,7 +219,8 @@ impl Backup {
         let (cluster, map_sha256) = (map.cluster.to_string(), sha256(&bytes));
         let founding = founding.map(|id| id.to_string());
         let format = if shards.iter().any(|file| file.modulus.is_some()) { FORMAT } else { FORMAT_UNSPLIT };
-        let manifest = Manifest { format, cluster, founding, began_ms, map_sha256, shards, routes, lags };
+        let manifest =
+            Manifest { format, cluster, founding, began_ms, map_sha256, shards, routes, lags, client_addrs };
         ensure!(
             manifest.slices(map.founded_shards()).is_some(),
             "the saved shards do not have each key once"

@@ -125,7 +125,17 @@ mod tests {
             sha256: String::new(),
         };
         backup
-            .finish(&map, Some(FoundingId(founding)), 0, vec![file], Vec::new(), Default::default())
+            .finish(
+                crate::backup::Origin {
+                    map: &map,
+                    founding: Some(FoundingId(founding)),
+                    client_addrs: Vec::new(),
+                },
+                0,
+                vec![file],
+                Vec::new(),
+                Default::default(),
+            )
             .unwrap();
     }
 

@@ -13,6 +13,7 @@ use crate::backup::parallel::run_all;
 use crate::backup::{Backup, Manifest, ShardFile, is_empty};
 use crate::config::{Config, Engine};
 use anyhow::{Context as _, ensure};
+use hapax_core::regions::Losses;
 use hapax_core::split::{ShardSplit, Slice};
 use hapax_core::{LogTime, META_SHARD, shard_name};
 use hapax_host::env::blocking;
@@ -24,6 +25,7 @@ use hapax_raft::founding_record::record::Record;
 use hapax_raft::shard::replica::seed::SeedWriter;
 use hapax_wire::ClusterId;
 use hapax_wire::map::{Map, MapNode, Row, Site, Standing};
+use hapax_wire::version::VERSION_OF_GAPS;
 use std::sync::Arc;
 
 /// A backup that is to be restored.
@@ -89,8 +91,9 @@ impl Restore<'_> {
         let (id, name) = (storage.node(), config.node.name.clone());
         let node = MapNode { id, name, site: Some(site), standing: Standing::Serves };
         let epoch = self.manifest.shards.iter().map(|file| file.epoch).fold(self.epoch, u8::max);
-        let map =
+        let mut map =
             self.map.restored_with(self.shards(), ClusterId(config.cluster_id()), node, epoch, self.now)?;
+        map.set_losses(Losses::restored(self.map.losses(), self.manifest.whole_until(), self.now));
         // The meta shard first: it is empty, so the directory has a replica at once.
         let (meta, data) = map.rows.split_last().context("the map has no shards")?;
         let (mut running, mut restored) = (self.write(&storage, meta, progress.clone()).await?, 0);
@@ -134,6 +137,10 @@ impl Restore<'_> {
         ensure!(
             config.storage.engine != Engine::Fjall || u64::from(shards) <= FJALL_REPLICAS_MAX,
             "storage.engine: one node holds at most {FJALL_REPLICAS_MAX} shards with fjall: restore with sled"
+        );
+        ensure!(
+            config.cluster.protocol_version.is_none_or(|held| held >= VERSION_OF_GAPS),
+            "cluster.protocol_version: a restored cluster has a gap, which earlier versions do not know; remove this setting"
         );
         ensure!(
             is_empty(dir)?,

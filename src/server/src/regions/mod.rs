@@ -12,7 +12,7 @@ use crate::telemetry::report::{Pair, RegionQuestion};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hapax_core::regions::orders::RegionStatus;
-use hapax_core::regions::{Duty, Prefix, ShardRoute};
+use hapax_core::regions::{Closing, Duty, GapSource, Prefix, ShardRoute};
 use hapax_core::{Address, Blob, ErrorCode, Invalid, Reason, Refusal, Role, Token};
 use hapax_raft::base::call::{Call, Caller};
 use hapax_raft::cluster::map_edit::check_at_leader;
@@ -61,7 +61,7 @@ pub(crate) async fn answer(
 }
 
 /// The verb and the fields of a question's line in the audit log, if it has one.
-fn audited(question: &RegionQuestion) -> Option<(&'static str, Vec<(&'static str, String)>)> {
+fn audited(question: &RegionQuestion) -> Option<(String, Vec<(&'static str, String)>)> {
     let of_run = |pair: &Pair, key_hex: &str, token: &u64| {
         let (tenant, operation) = (pair.tenant.clone(), pair.operation.clone());
         vec![
@@ -71,8 +71,17 @@ fn audited(question: &RegionQuestion) -> Option<(&'static str, Vec<(&'static str
             ("token", token.to_string()),
         ]
     };
-    Some(match question {
+    let (verb, fields) = match question {
         RegionQuestion::Status | RegionQuestion::Visible { .. } => return None,
+        RegionQuestion::CloseGaps { under, how, reason } => {
+            let how = if *how == Closing::Imported { "imported" } else { "accepted" };
+            let fields =
+                vec![("tenant", under.to_string()), ("how", how.to_owned()), ("reason", reason.clone())];
+            return Some(("gap_close".to_owned(), fields));
+        }
+        RegionQuestion::DeclareLoss { reason, .. } => {
+            return Some(("gap_declare".to_owned(), vec![("reason", reason.clone())]));
+        }
         RegionQuestion::Change { route, change } => (
             change.name(),
             vec![("tenant", route.to_string()), ("change", serde_json::json!(change).to_string())],
@@ -85,7 +94,16 @@ fn audited(question: &RegionQuestion) -> Option<(&'static str, Vec<(&'static str
         RegionQuestion::Keep { pair, key_hex, token, reason, .. } => {
             ("keep", [of_run(pair, key_hex, token), vec![("reason", reason.clone())]].concat())
         }
-    })
+    };
+    Some((format!("region_{verb}"), fields))
+}
+
+/// Checks at the leader of the meta shard that the caller may change the cluster.
+async fn check_admin(node: &Node, caller: &Caller) -> Result<(), Refusal> {
+    if node.context().config.security.access().is_open() {
+        return Ok(());
+    }
+    check_at_leader(node.router(), caller.principal(), Instant::now() + ROLE_CHECK_TIMEOUT).await
 }
 
 async fn carry_out(node: &Node, question: &RegionQuestion, caller: &Caller) -> Result<Blob, Refusal> {
@@ -94,11 +112,24 @@ async fn carry_out(node: &Node, question: &RegionQuestion, caller: &Caller) -> R
         RegionQuestion::Status => json(&regions.status().await?),
         RegionQuestion::Visible { under } => json(&visible(node, under, caller).await?),
         RegionQuestion::Change { route, change } => {
-            if !node.context().config.security.access().is_open() {
-                check_at_leader(node.router(), caller.principal(), Instant::now() + ROLE_CHECK_TIMEOUT)
-                    .await?;
-            }
+            check_admin(node, caller).await?;
             json(&regions.change(route.clone(), change.clone()).await?)
+        }
+        RegionQuestion::CloseGaps { under, how, reason } => {
+            let reason = Reason::new(reason.as_str())?;
+            check_admin(node, caller).await?;
+            let closed = regions.close_gaps(under, *how).await?;
+            if !closed.is_empty() {
+                tracing::warn!(%under, ?how, principal = %caller.principal(), reason = reason.as_str(), "a gap was closed");
+            }
+            json(&closed)
+        }
+        RegionQuestion::DeclareLoss { above_token, reason } => {
+            let reason = Reason::new(reason.as_str())?;
+            check_admin(node, caller).await?;
+            regions.declare_loss(Token::from(*above_token)).await?;
+            tracing::warn!(principal = %caller.principal(), reason = reason.as_str(), "a loss was declared");
+            json(&Vec::from_iter(regions.gaps().into_iter().filter(|gap| gap.source == GapSource::Cluster)))
         }
         RegionQuestion::Conflicts { under, after } => {
             let cursor = |text: &String| Address::from_canonical(&STANDARD.decode(text).ok()?).ok();

@@ -59,7 +59,8 @@ fn variable_bytes(command: &Command) -> usize {
             let label = claim.label.as_ref().map_or(0, |label| label.as_str().len());
             let trace = claim.trace.as_ref().map_or(0, |trace| trace.as_str().len());
             let fields = claim.fields.entries().iter().map(|field| field.name.len() + field.digest.len() + 2);
-            label + trace + fields.sum::<usize>() + claim.revision.map_or(0, |_| REVISION_BYTES_MAX)
+            let gaps = claim.gaps.as_ref().map_or(0, encoded_bytes);
+            label + trace + gaps + fields.sum::<usize>() + claim.revision.map_or(0, |_| REVISION_BYTES_MAX)
         }
         Verb::Renew(renew) => renew.checkpoint.as_ref().map_or(0, Blob::len),
         Verb::Complete(complete) => outcome_bytes(&complete.outcome),
@@ -78,7 +79,12 @@ fn variable_bytes(command: &Command) -> usize {
         Verb::Region(RegionVerb::SetRoutes(table)) => encoded_bytes(table),
         Verb::Region(RegionVerb::Store(store)) => store.value.len(),
         Verb::Region(RegionVerb::SettleSeen(verdict)) => encoded_bytes(verdict),
-        Verb::Region(RegionVerb::Drop(_) | RegionVerb::Clear(_) | RegionVerb::Acknowledge(_)) => 0,
+        Verb::Region(
+            RegionVerb::Drop(_)
+            | RegionVerb::Clear(_)
+            | RegionVerb::ClearImported(_)
+            | RegionVerb::Acknowledge(_),
+        ) => 0,
     };
     command.principal.as_str().len() + command.address.canonical().len() + of_verb
 }

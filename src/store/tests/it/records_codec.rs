@@ -481,6 +481,7 @@ fn filled(length: usize) -> Vec<Command> {
         forgotten_at: None,
         dated: None,
         lacks_id: false,
+        gaps: None,
     };
     let reason = Reason::new(text(512)).expect("valid");
     let verdict = Verdict::Complete(VerdictComplete { outcome: outcome.clone(), retention_ms: u64::MAX });

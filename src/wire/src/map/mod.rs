@@ -6,6 +6,7 @@
 
 mod change;
 mod growth;
+mod losses;
 mod policies;
 mod recovery;
 mod settings;
@@ -29,11 +30,13 @@ use std::collections::BTreeSet;
 pub const MAP_BYTES_MAX: usize = hapax_core::limits::RESULT_BYTES;
 const CONFIG: Configuration<LittleEndian, Varint, Limit<{ 16 * MAP_BYTES_MAX }>> =
     bincode::config::standard().with_limit::<{ 16 * MAP_BYTES_MAX }>();
-/// The first byte of the encoding.
-const FORMAT: u8 = 2;
 /// The level of a map that has never changed.
 const LEVEL_FIRST: u16 = 1;
-/// That of a map in which no split was ordered. The other one has the splits after the same body.
+/// The first byte of the encoding of a map with losses. They follow the body, and the splits if there are any.
+const FORMAT: u8 = 3;
+/// That of a map without losses. The splits follow the body.
+const FORMAT_SPLIT: u8 = 2;
+/// That of a map in which no split was ordered either.
 const FORMAT_UNSPLIT: u8 = 1;
 
 /// The nodes of a cluster, and where the replicas of each shard should be.
@@ -254,9 +257,10 @@ impl Map {
     /// # Errors
     /// [`MapError::Rule`] when it is too large.
     pub fn to_bytes(&self) -> Result<Vec<u8>, MapError> {
-        let bytes = match self.growth() {
-            None => bincode::encode_to_vec((FORMAT_UNSPLIT, self), CONFIG),
-            Some(growth) => bincode::encode_to_vec((FORMAT, self, growth), CONFIG),
+        let bytes = match (self.growth(), self.losses()) {
+            (None, None) => bincode::encode_to_vec((FORMAT_UNSPLIT, self), CONFIG),
+            (Some(growth), None) => bincode::encode_to_vec((FORMAT_SPLIT, self, growth), CONFIG),
+            (growth, Some(losses)) => bincode::encode_to_vec((FORMAT, self, growth, losses), CONFIG),
         };
         let bytes = bytes.map_err(|_| rule("the map does not encode"))?;
         if bytes.len() > MAP_BYTES_MAX {
@@ -276,10 +280,16 @@ impl Map {
         }
         let (mut map, mut read): (Self, usize) =
             bincode::decode_from_slice(body, CONFIG).map_err(|_| MapError::Damaged)?;
-        if *format == FORMAT {
-            let rest = body.get(read..).unwrap_or_default();
+        let rest = body.get(read..).unwrap_or_default();
+        if *format == FORMAT_SPLIT {
             let (growth, more) = bincode::decode_from_slice(rest, CONFIG).map_err(|_| MapError::Damaged)?;
             map.set_growth(Some(growth));
+            read += more;
+        } else if *format == FORMAT {
+            let ((growth, losses), more) =
+                bincode::decode_from_slice(rest, CONFIG).map_err(|_| MapError::Damaged)?;
+            map.set_growth(growth);
+            map.set_losses(losses);
             read += more;
         }
         if read != body.len() {

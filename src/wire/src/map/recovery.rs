@@ -10,6 +10,7 @@ use crate::ClusterId;
 use crate::ids::{NodeId, ReplicaId};
 use crate::version::{VERSION_OF_MAPS, VERSION_OF_SPLITS};
 use bincode::{Decode, Encode};
+use hapax_core::regions::Losses;
 use hapax_core::{LogTime, META_SHARD, Token, shard_name};
 
 /// Incarnations that a recovery of the meta shard skips in each row: lost versions of the map may have used them.
@@ -28,8 +29,10 @@ pub struct Lineage {
     pub(super) skipped: Vec<u16>,
     /// In the row of the meta shard: the splits of the cluster. Released programs name every field of a map and a row.
     pub(super) growth: Option<Box<Growth>>,
+    /// In the row of the meta shard: the losses of the cluster.
+    pub(super) losses: Option<Box<Losses>>,
 }
-hapax_core::fields_except!(Lineage { seed, old, skipped } growth);
+hapax_core::fields_except!(Lineage { seed, old, skipped } growth, losses);
 
 impl Lineage {
     pub(super) fn of_child(seed: Seed, skipped: &[u16]) -> Self {
@@ -191,7 +194,8 @@ impl Map {
         epoch: u8,
         at: LogTime,
     ) -> Result<Self, MapError> {
-        let epoch = self.rows.iter().map(Row::epoch).fold(epoch, u8::max).saturating_add(1);
+        let declared = self.losses().and_then(Losses::declared).map(|gap| gap.floor.epoch());
+        let epoch = self.rows.iter().map(Row::epoch).chain(declared).fold(epoch, u8::max).saturating_add(1);
         let seed = Seed { replica: node.id.replica(1), from: None, epoch, at };
         // Node ids are random.
         let mut next = self.beginning(node.id.as_u64() >> 16);

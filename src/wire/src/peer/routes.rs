@@ -131,8 +131,10 @@ pub enum Chore {
     Drop(u64),
     /// To end the doubts that the closed gap of this route has made.
     Clear(u64),
+    /// To end the doubts of the gaps that are imported in this version of the map. From version 6.
+    ClearImported(u64),
 }
-tagged!(Chore { 1 => Find, 2 => Drop(u64), 3 => Clear(u64) });
+tagged!(Chore { 1 => Find, 2 => Drop(u64), 3 => Clear(u64), 4 => ClearImported(u64) });
 
 /// A request for conflicts.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -216,7 +216,7 @@ fn extension(generation: u64) -> Extension {
 }
 
 fn gap() -> Gap {
-    Gap { end: TIME, floor: token(7) }
+    Gap::assumed(TIME, token(7))
 }
 
 fn table(duties: &[Duty]) -> Arc<RouteTable> {
@@ -327,6 +327,7 @@ fn record() -> Record {
         forgotten_at: None,
         dated: None,
         lacks_id: false,
+        gaps: None,
     };
     let (principal, verb) = (Principal::default(), Verb::Claim(claim));
     let command = Command { format: FORMAT, principal, not_after: None, address: address(), verb };

@@ -112,6 +112,7 @@ pub(super) fn claim(number: u8, nonce: u8) -> Command {
             forgotten_at: None,
             dated: None,
             lacks_id: false,
+            gaps: None,
         }),
     )
 }

@@ -144,6 +144,8 @@ pub struct History {
     pub turns: BTreeMap<u64, Turn>,
     /// When a shard would have granted with an open gap.
     pub gaps: Vec<Span>,
+    /// When the operator first ordered that a loss be accepted.
+    pub accepted_ms: Option<u64>,
     /// What the operator has acknowledged.
     pub settled: Settled,
     /// By how much a stale replay may trail, ms.

@@ -137,12 +137,16 @@ impl Story<'_> {
         let ran = format!("revision {revision:?} ran at {spans:?}");
 
         let in_gaps = spans.iter().filter(|span| self.had_gap(span.from_ms, span.to_ms)).count();
+        let is_accepted = |span: &&Span| self.history.accepted_ms.is_some_and(|ms| ms <= span.to_ms);
+        let after_acceptance = spans.iter().filter(is_accepted).count();
         let is_listed = self.history.endings.iter().all(|ending| ending.listed.contains(&self.key));
         let listed = self.settled() + self.stored.filter(|_| is_listed).map_or(0, |it| it.losers.len());
         if spans.len() - in_gaps > 1 + resets {
             Some(format!("R3: without a gap, {ran}"))
         } else if self.key.0.is_dated() {
             Some(format!("R4: with first_sent, {ran}"))
+        } else if spans.len() - after_acceptance > 1 + resets {
+            Some(format!("R4: although no loss was accepted, {ran}"))
         } else if listed + 1 < spans.len() {
             Some(format!("R6: not each of {} runs is listed; {ran}", spans.len()))
         } else {

@@ -20,6 +20,7 @@ use crate::run::{Setup, Verdict};
 use crate::trace;
 use callers::{Shop, key_of};
 use hapax_core::regions::orders::RouteChange;
+use hapax_core::regions::{Closing, Gap, Prefix};
 use history::{Ending, Fact, History, Key, Kind, Settled};
 use parking_lot::Mutex;
 use plan::{Blow, NAMES, Policies, WITNESS};
@@ -31,7 +32,7 @@ use std::sync::Arc;
 use watch::Watch;
 
 /// What many seeds must have shown, or they prove too little.
-pub const NEEDED: [&str; 10] = [
+pub const NEEDED: [&str; 11] = [
     "orders: handover",
     "homes with a gap",
     "placeholders",
@@ -42,6 +43,7 @@ pub const NEEDED: [&str; 10] = [
     "replies: forgotten",
     "replies: too_old",
     "orders: route_remove",
+    "orders: gap_close",
 ];
 /// How long each wait for the regions may take, ms.
 const WITHIN_MS: u64 = 60_000;
@@ -59,7 +61,7 @@ pub fn run(seed: u64, setup: Setup) -> Verdict {
     let (site, watch) = (Site::build(&plan, &shop), Watch::new(&plan));
     let verdict = Verdict { seed, ..Verdict::default() };
     let splits = Splits::new(&plan);
-    let mut run = Run { plan, shop, site, watch, splits, settled: Arc::default(), verdict };
+    let mut run = Run { plan, shop, site, watch, splits, settled: Arc::default(), accepted_ms: None, verdict };
     match run.phases() {
         Ok(history) => run.sum_up(&history),
         Err(error) => {
@@ -84,6 +86,7 @@ struct Run {
     watch: Watch,
     splits: Splits,
     settled: Arc<Mutex<Settled>>,
+    accepted_ms: Option<u64>,
     verdict: Verdict,
 }
 
@@ -175,6 +178,7 @@ impl Run {
             events: self.shop.events.borrow().clone(),
             turns: self.watch.turns.clone(),
             gaps: self.watch.gaps.clone(),
+            accepted_ms: self.accepted_ms,
             settled: self.settled.lock().clone(),
             stale_ms: settings.max_stale_ms + settings.max_skew_ms,
             endings,
@@ -226,12 +230,39 @@ impl Run {
         });
     }
 
+    /// In two seeds of three, the operator accepts the loss of each failover.
+    fn accept_failover(&mut self) {
+        let home = self.watch.home();
+        let has_loss = self.watch.routes_in(home).any(|it| it.gap.is_some_and(Gap::is_shown));
+        if has_loss && !self.plan.seed.is_multiple_of(3) {
+            self.accept_loss(home);
+        }
+    }
+
+    /// Orders that, unless no node of the region knows an open gap; returns whether one does.
+    fn accept_loss(&mut self, region: usize) -> bool {
+        let mut nodes = self.site.machines(region).filter_map(|it| it.node());
+        let is_open = nodes.any(|node| node.regions().gaps().iter().any(|gap| gap.is_open));
+        drop(nodes);
+
+        if is_open {
+            self.accepted_ms.get_or_insert(self.site.now_ms());
+            let counts = self.site.counts.clone();
+            self.site.spawn(region, |node| async move {
+                let closed = Box::pin(node.regions().close_gaps(&Prefix::ALL, Closing::Accepted)).await;
+                counts.add("orders: gap_close", u64::from(closed.is_ok()));
+            });
+        }
+        is_open
+    }
+
     fn step_to(&mut self, until_ms: u64) -> anyhow::Result<()> {
         while self.site.now_ms() < until_ms {
             self.site.step()?;
             self.watch.look(&self.site, &self.plan);
             if self.site.now_ms().is_multiple_of(LOOK_MS) {
                 self.splits.order(&mut self.site);
+                self.accept_failover();
             }
             if self.shop.regions.get() == 2
                 && !self.shop.is_doomed.get()

@@ -75,6 +75,7 @@ impl History {
             forgotten_at: None,
             dated: None,
             lacks_id: false,
+            gaps: None,
         };
         self.apply(shard, 1, keys.clone(), |_| Verb::Claim(claim.clone()))?;
         self.apply(shard, 1, keys, |token| {

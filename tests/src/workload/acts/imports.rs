@@ -14,8 +14,8 @@ use hapax_core::{Ask, Blob, Fields, Fingerprint, Forms, Label, LogTime, Portable
 
 /// About as long as the shortest policies keep anything, ms.
 const SPAN_MS: u64 = 3000;
-/// Further ahead than clocks differ, ms.
-const OTHER_ZONE_MS: u64 = 3600 * 1000;
+/// Further ahead than clocks differ, or log time is held behind them, ms.
+const FAR_AHEAD_MS: u64 = 400 * 24 * 3600 * 1000;
 /// Longer ago than anything is remembered, ms.
 const LONG_AGO_MS: u64 = 400 * 24 * 3600 * 1000;
 
@@ -39,7 +39,7 @@ impl Worker {
 /// A row from about the log time that was `seen`.
 fn row(key: &Key, seen: LogTime, rng: &mut Rng) -> ImportAsk {
     let at = LogTime(match rng.below(100) {
-        0..2 => seen.0 + OTHER_ZONE_MS,
+        0..2 => seen.0 + FAR_AHEAD_MS,
         2..5 => seen.0.saturating_sub(LONG_AGO_MS),
         5..20 => seen.0 + rng.below(SPAN_MS),
         20..45 => seen.0.saturating_sub(rng.below(2 * SPAN_MS)),

@@ -2,7 +2,7 @@
 
 use super::{
     FAILOVER, ROUND_TRIP, exports_agree, handover, is_unavailable, keep_many, manual, outlives_its_horizon,
-    replays_itself, short, specs, start,
+    replays_itself, short, specs, start, take_over,
 };
 use crate::charges::{charge, claim, granted, keep, kept};
 use anyhow::{Context as _, Result, ensure};
@@ -47,6 +47,7 @@ async fn without_a_witness_the_standby_takes_over_only_by_force() -> Result<()> 
     is_unavailable(&world, US, "").await?;
     world.insist(US, FORCE).await?;
     kept(&us, "before").await?;
+    world.accept_loss(US).await?;
     keep(&us, "forced").await?;
     world.launch_all().await?;
     ensure!(world.steady().await? == US);
@@ -121,7 +122,7 @@ mod long {
         let world = start(3).await?;
         world.add(RouteSettings { max_skew_ms: 1_500, ..short() }).await?;
         world.cut(EU, US);
-        world.insist(US, FAILOVER).await?;
+        take_over(&world).await?;
         keep(&world.client(US, WITHIN)?, "after").await?;
         world.heal();
         ensure!(world.steady().await? == US);
@@ -147,7 +148,7 @@ mod long {
         lost.iter().try_for_each(|node| world.cluster(EU).kill(*node).map(drop))?;
         world.sees(US, "a horizon pass", |route| route.lag_ms > Some(manual().horizon_ms)).await?;
         world.sees(EU, "itself serve", |route| route.is_serving).await?;
-        world.insist(US, FAILOVER).await?;
+        take_over(&world).await?;
         world.sees(US, "a gap", |route| route.is_serving && route.gap_end_ms.is_some()).await?;
         keep_many(&us, "after", 20).await?;
         world.launch_all().await?;
@@ -164,6 +165,7 @@ mod long {
         keep_many(&world.client(EU, WITHIN)?, "before", 10).await?;
         (1..3).try_for_each(|node| world.cluster(EU).kill(node).map(drop))?;
         world.sees(US, "itself serve", |route| route.is_serving).await?;
+        world.accept_loss(US).await?;
         keep_many(&world.client(US, WITHIN)?, "after", 10).await?;
         world.launch_all().await?;
         ensure!(world.steady().await? == US && exports_agree(&world).await? == 20);
@@ -228,6 +230,7 @@ mod slow {
         world.insist(US, FORCE).await?;
         let reply = us.claim(claim(&charge("in the gap")?).first_sent(sent)).await?.reply;
         ensure!(matches!(reply, ClaimReply::InDoubt(_)), "{reply:?}");
+        world.accept_loss(US).await?;
         ensure!(granted(&us, &charge("new")?).await? > old_token);
         world.sees(US, "a gap", |route| route.is_forced && route.gap_end_ms.is_some()).await?;
         // An erase that found nothing would not keep the result from arriving.

@@ -1,10 +1,71 @@
 //! What holders and operators do while a gap is open, and with its conflicts.
 
-use super::{bring_all_back, hapax, lose_the_home, open_gap, short, start};
+use super::{FAILOVER, bring_all_back, hapax, lose_the_home, open_gap, short, start};
 use crate::charges::{charge, claim, complete, granted, keep, kept};
+use crate::gaps::{Bank, IMPORTED, dated_key};
 use anyhow::{Context as _, Result, bail, ensure};
 use hapax_client::{ClaimReply, CompleteReply, OutcomeClass};
-use hapax_tests::regions::{EU, US, WITHIN};
+use hapax_tests::regions::{EU, US, WITHIN, World};
+
+/// Pays these keys in eu, unknown to us, which then takes over.
+async fn fail_over_without(world: &World, bank: &Bank, keys: &[&str]) -> Result<()> {
+    world.add(short()).await?;
+    open_gap(world).await?;
+    for key in keys {
+        bank.expect(&world.client(EU, WITHIN)?, key, "fresh").await?;
+    }
+
+    let doctor = hapax(world, EU, "doctor").await?.text();
+    ensure!(doctor.contains("route acme: 1 of 2 grants had no date"), "{doctor}");
+    world.kill(EU)?;
+    world.insist(US, FAILOVER).await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_failover_nothing_is_paid_twice_until_the_old_home_returns() -> Result<()> {
+    let (world, bank) = (start(3).await?, Bank::default());
+    let us = world.client(US, WITHIN)?;
+    let [lost, never] = [1, 2].map(|number| dated_key(&us, number));
+    fail_over_without(&world, &bank, &["order-1", &lost]).await?;
+
+    for (key, expected) in [("order-1", "gap"), ("order-2", "gap"), (&lost, "in_doubt"), (&never, "in_doubt")]
+    {
+        bank.expect(&us, key, expected).await?;
+    }
+    let status = hapax(&world, US, "status").await?.text();
+    ensure!(status.contains("hapax gap close acme --imported"), "{status}");
+
+    bring_all_back(&world).await?;
+    world.sees(US, "no doubt", |route| route.in_doubt == Some(0)).await?;
+    for (key, expected) in
+        [("order-1", "replayed"), ("order-2", "fresh"), (&lost, "replayed"), (&never, "fresh")]
+    {
+        bank.expect(&us, key, expected).await?;
+    }
+    world.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_closes_the_gap_of_a_failover_before_the_old_home_returns() -> Result<()> {
+    let (world, bank) = (start(3).await?, Bank::default());
+    let us = world.client(US, WITHIN)?;
+    let [lost, never] = [1, 2].map(|number| dated_key(&us, number));
+    fail_over_without(&world, &bank, &["order-1", &lost]).await?;
+    for key in [&lost, &never] {
+        bank.expect(&us, key, "in_doubt").await?;
+    }
+
+    bank.import(world.cluster(US)).await?;
+    world.cluster(US).command().succeeds(&IMPORTED).await?;
+    for (key, expected) in [("order-1", "spent"), ("order-2", "fresh"), (&lost, "spent"), (&never, "fresh")] {
+        bank.expect(&us, key, expected).await?;
+    }
+
+    bring_all_back(&world).await?;
+    bank.expect(&us, &lost, "replayed").await?;
+    ensure!(world.conflicts(US).await?.is_empty());
+    world.finish()
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_result_is_kept_before_its_claim_arrives_and_a_doubt_is_as_young_as_the_gap() -> Result<()> {

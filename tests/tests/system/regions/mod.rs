@@ -58,10 +58,16 @@ async fn open_gap(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// Kills eu, and makes us home.
+/// Kills eu, and lets us take over.
 async fn lose_the_home(world: &World) -> Result<()> {
     world.kill(EU)?;
-    world.insist(US, FAILOVER).await.map(drop)
+    take_over(world).await
+}
+
+/// Makes us home, and accepts its gap.
+async fn take_over(world: &World) -> Result<()> {
+    world.insist(US, FAILOVER).await?;
+    world.accept_loss(US).await
 }
 
 /// Heals the links and starts what is not running; returns the home.

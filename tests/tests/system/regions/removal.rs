@@ -73,6 +73,9 @@ async fn a_standby_whose_members_are_gone_inherits_the_records_with_a_lasting_ga
     let reply = us.claim(claim(&charge("new")?).first_sent(LogTime(us.env().wall_ms()))).await?.reply;
     let is_above = matches!(&reply, ClaimReply::Granted(it) if it.token.epoch() > old_token.epoch());
     ensure!(is_above, "{reply:?} after {old_token}");
+    is_unavailable(&world, US, "closed the gap").await?;
+    world.accept_loss(US).await?;
+    keep(&us, "undated").await?;
     world.finish()
 }
 

@@ -1,8 +1,8 @@
 //! A member whose disk is set back to a copy.
 
 use super::{
-    FAILOVER, bring_all_back, exports_agree, handover, is_unavailable, keep_many, manual,
-    outlives_its_horizon, short, start,
+    bring_all_back, exports_agree, handover, is_unavailable, keep_many, manual, outlives_its_horizon, short,
+    start, take_over,
 };
 use crate::charges::{charge, claim, kept};
 use anyhow::{Result, ensure};
@@ -48,6 +48,8 @@ async fn a_restart_beside_a_silent_member_leaves_doubts_only_until_that_returns(
     let reply = claim_dated(&client, "new", LogTime(client.env().wall_ms())).await?;
     ensure!(matches!(reply, ClaimReply::Granted(_)), "{reply:?}");
     kept(&client, "before-0").await?;
+    // Nothing shows a loss, so an undated key runs.
+    keep_many(&client, "undated", 1).await?;
     world.sees(EU, "the doubt", |route| route.gap_end_ms.is_some() && route.in_doubt == Some(1)).await?;
     world.refuses(US, handover(US), "has not heard all members").await?;
 
@@ -155,7 +157,7 @@ async fn forget_a_failover(voter: usize, silent: usize) -> Result<(World, LogTim
     world.isolate(EU);
     take_copy(world.cluster(voter)).await?;
     world.launch_all().await?;
-    world.insist(US, FAILOVER).await?;
+    take_over(&world).await?;
     let sent = LogTime(eu.env().wall_ms());
     keep_many(&world.client(US, WITHIN)?, "forgotten", 2).await?;
 

@@ -1,8 +1,8 @@
 //! Regions whose shards split.
 
 use super::{
-    FAILOVER, bring_all_back, exports_agree, handover, hapax, keep_many, manual, open_gap,
-    outlives_its_horizon, replays_itself, short, start,
+    bring_all_back, exports_agree, handover, hapax, keep_many, manual, open_gap, outlives_its_horizon,
+    replays_itself, short, start, take_over,
 };
 use crate::charges::{charge, claim, complete, keep, kept};
 use anyhow::{Context as _, Result, bail, ensure};
@@ -106,7 +106,7 @@ mod slow {
         keep_many(&eu, "both", 20).await?;
 
         world.cut(EU, AP);
-        world.insist(US, FAILOVER).await?;
+        take_over(&world).await?;
         keep_many(&us, "both", 20).await?;
         split_until_open(&world, US, 4).await?;
 
@@ -137,7 +137,7 @@ mod slow {
         }
 
         world.cut(EU, AP);
-        world.insist(US, FAILOVER).await?;
+        take_over(&world).await?;
         for entity in 0..20 {
             let token = revise(&us, entity, 2).await?;
             us.complete(complete(&charge(&entity.to_string())?, token, "second")).await?;

@@ -212,7 +212,7 @@ impl Console {
         });
 
         let is_settled = if listed.iter().any(|item| item.version() == shown.version) {
-            Box::pin(order::send(&self.session, &order, Duration::ZERO)).await?
+            Box::pin(order::send(self.session.client(), &order, Duration::ZERO)).await?
         } else {
             Ok(false)
         };

@@ -4,13 +4,16 @@ use super::check::Check;
 use super::machine::{FASTER_DISK, RENEW, SLOW_SYNC_MS, STALLING_SYNC_MS, certificate};
 use super::regions::Routes;
 use crate::args::Globals;
+use crate::commands::gap::close_words;
 use crate::commands::status::nodes::Nodes;
 use crate::init::ask_each;
 use crate::render::figures::{counted, millis};
 use crate::render::{Screen, span};
 use crate::session::{Session, client_config};
 use hapax_client::{Error, ErrorCode, NodeReport};
+use hapax_core::regions::GapStatus;
 use hapax_server::security::{REJECTED, is_expiry_warning};
+use hapax_server::telemetry::inspect::describe_gap;
 use hapax_server::telemetry::report::{ClusterState, NodeRow, Question};
 use hapax_wire::ClusterId;
 use hapax_wire::client::ShardTable;
@@ -38,6 +41,8 @@ pub(super) struct Answers {
     surveys: Vec<(String, Result<Option<Report>, Error>)>,
     /// The figures of each node, or why there are none.
     figures: Result<Vec<NodeRow>, String>,
+    /// `None` if no node has reported them.
+    gaps: Option<Vec<GapStatus>>,
 }
 
 /// The check of the certificate that this command connects with.
@@ -68,11 +73,27 @@ impl Answers {
         let report = |(_, reply)| if let Some(InitReply::Report(it)) = reply { Some(*it) } else { None };
         let surveys = surveys.into_iter().map(|(addr, answer)| (addr, answer.map(report))).collect();
         let is_region = state.as_ref().is_ok_and(|it| it.regions.is_some() || it.regions_error.is_some());
-        let routes = if is_region { Some(Box::pin(Routes::ask(&session)).await) } else { None };
+        let (gaps, undated) = state.as_ref().ok().map(|it| (it.gaps.clone(), it.undated.clone())).unzip();
+        let routes = if is_region {
+            Some(Box::pin(Routes::ask(&session, undated.unwrap_or_default())).await)
+        } else {
+            None
+        };
         let figures = state.map(|state| state.nodes).map_err(|error| format!("{error:#}"));
         let founding = session.founding().await.ok().flatten();
         let map = client.map(Vec::new()).await.map_err(|error| error.text().to_owned());
-        Ok(Self { cluster: client.cluster(), map, founding, routes, table, statuses, own, surveys, figures })
+        Ok(Self {
+            cluster: client.cluster(),
+            map,
+            founding,
+            routes,
+            table,
+            statuses,
+            own,
+            surveys,
+            figures,
+            gaps,
+        })
     }
 
     /// All checks.
@@ -89,7 +110,18 @@ impl Answers {
             super::shards::check(self.map.as_ref().map_err(String::as_str), &self.statuses),
             clocks(figures),
             log_syncs(figures),
+            self.gaps(),
         ]
+    }
+
+    fn gaps(&self) -> Check {
+        let Some(gaps) = &self.gaps else { return Check::skipped("gaps", "no node has reported them") };
+        gaps.iter().filter(|gap| gap.is_open).fold(Check::ok("gaps", "none is open"), |check, gap| {
+            check.fail(
+                [describe_gap(gap)],
+                &format!("import what ran in it, then run `hapax {}`", close_words(gap)),
+            )
+        })
     }
 
     /// The beginning of a check that needs the report of every node.

@@ -65,7 +65,7 @@ impl DoctorArgs {
     pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
         let own = globals.security_dir.as_ref().and_then(|dir| Directory::new(dir).read().ok());
         let holder = own.and_then(|files| Credentials::read(&files).ok()).map(|it| it.identity.kind);
-        let (mut checks, mut cluster_id, mut founding, mut policies) = (Vec::new(), None, None, None);
+        let (mut checks, mut cluster_id, mut founding) = (Vec::new(), None, None);
         if let Some(file) = &self.config {
             let mut layers = layers(Some(file.clone()), Vec::new());
             // The variable names this command's certificate, and in a node's environment the node's.
@@ -77,7 +77,6 @@ impl DoctorArgs {
                 Err(error) => return refuse(screen, &error),
             };
             cluster_id = Some(ClusterId(config.cluster_id()));
-            policies = Some(config.policies.clone());
             checks.extend(tokio::task::spawn_blocking(move || machine::check(&config, warnings)).await?);
         } else {
             checks.push(Check::skipped("machine", "give --config on each node's machine"));
@@ -95,7 +94,7 @@ impl DoctorArgs {
                 Ok(answers) => {
                     (cluster_id, founding) = (answers.cluster.or(cluster_id), answers.founding);
                     checks.extend(answers.checks());
-                    checks.extend(answers.routes.iter().flat_map(|routes| routes.checks(policies.as_ref())));
+                    checks.extend(answers.routes.iter().flat_map(regions::Routes::checks));
                 }
                 Err(error) => checks.push(cluster::unreachable(&error)),
             }

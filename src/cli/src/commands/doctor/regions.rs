@@ -4,36 +4,25 @@ use super::check::Check;
 use crate::commands::region::status::{advice, refusal, with_cause};
 use crate::render::figures::counted;
 use crate::session::Session;
-use hapax_core::policy::FirstSentRule;
 use hapax_core::regions::orders::{RegionStatus, RouteRole};
-use hapax_core::{Mode, Policies, Policy, PolicyTable};
 use hapax_server::telemetry::inspect::{TroubleKind, troubles};
-use hapax_server::telemetry::report::{Question, RegionQuestion};
-
-/// The policies without `first_sent` that are named for one route.
-const NAMED_POLICIES_MAX: usize = 5;
+use hapax_server::telemetry::report::{Question, RegionQuestion, UndatedRow};
 
 /// What a region has answered.
 pub(super) struct Routes {
     pub(super) status: Result<RegionStatus, String>,
-    /// The policies; `None` if those of the nodes' configurations apply.
-    pub(super) policies: Result<Option<PolicyTable>, String>,
+    pub(super) undated: Vec<UndatedRow>,
 }
 
 impl Routes {
-    /// Asks for the routes and the policies.
-    pub(super) async fn ask(session: &Session) -> Self {
-        let question = Question::Region(RegionQuestion::Status);
-        let (status, map) = tokio::join!(session.report(&question), session.client().map(Vec::new()));
-        let map = map.map_err(|error| format!("the policies cannot be read: {}", error.text()));
-        Self {
-            status: status.map_err(|error| format!("{error:#}")),
-            policies: map.and_then(|map| map.policy_table().map_err(|error| error.to_string())),
-        }
+    /// Asks for the routes.
+    pub(super) async fn ask(session: &Session, undated: Vec<UndatedRow>) -> Self {
+        let status = session.report(&Question::Region(RegionQuestion::Status)).await;
+        Self { status: status.map_err(|error| format!("{error:#}")), undated }
     }
 
-    /// All checks; `configured` are the policies of a node's configuration.
-    pub(super) fn checks(&self, configured: Option<&PolicyTable>) -> Vec<Check> {
+    /// All checks.
+    pub(super) fn checks(&self) -> Vec<Check> {
         use TroubleKind::{
             Conflicts, Feed, Forced, Gap, LastingGap, LostVotes, NoHome, Policies, Retired, SilentVoter,
             Skew, Unfinished,
@@ -97,47 +86,26 @@ impl Routes {
             judged(voters, &[SilentVoter, LostVotes]),
             judged(clocks, &[Skew]),
             judged(lag, &[Feed]),
-            self.first_sent(status, configured),
+            self.undated(status),
         ]);
         checks
     }
 
-    fn first_sent(&self, status: &RegionStatus, configured: Option<&PolicyTable>) -> Check {
-        const NAME: &str = "region-first-sent";
-        let table = match self.policies.as_ref().map(|set| set.as_ref().or(configured)) {
-            Ok(Some(table)) => table,
-            Ok(None) => {
-                return Check::skipped(NAME, "the policies are in the nodes' configurations: give --config");
-            }
-            Err(why) => return Check::skipped(NAME, why),
-        };
-        let policies = match Policies::new(table) {
-            Ok(policies) => policies,
-            Err(error) => return Check::skipped(NAME, error.to_string()),
-        };
-        let lacks =
-            |policy: &Policy| policy.mode != Mode::Off && policy.first_sent != FirstSentRule::Required;
-        let found = status.routes.iter().filter(|it| it.role != RouteRole::Witness).filter_map(|route| {
-            let under = policies.under(&route.route);
-            let rules = under.rules.iter().filter(|rule| lacks(&rule.policy));
-            let rules =
-                rules.map(|rule| format!("{}:{}", rule.tenant, rule.operation.as_deref().unwrap_or("*")));
-            let mut names: Vec<String> = lacks(&under.default)
-                .then(|| "its default policy".to_owned())
-                .into_iter()
-                .chain(rules)
-                .collect();
-            if names.len() > NAMED_POLICIES_MAX {
-                let more = names.split_off(NAMED_POLICIES_MAX).len();
-                names.push(format!("{more} more"));
-            }
-            (!names.is_empty())
-                .then(|| format!("route {}: it is optional in {}", route.route, names.join(", ")))
+    fn undated(&self, status: &RegionStatus) -> Check {
+        const NAME: &str = "region-undated";
+        let is_routed = |row: &&UndatedRow| status.routes.iter().any(|it| it.route == row.route);
+        let rows: Vec<&UndatedRow> = self.undated.iter().filter(is_routed).collect();
+        if rows.is_empty() {
+            return Check::skipped(NAME, "this region has granted no routed claim since its nodes started");
+        }
+
+        let found = rows.iter().filter(|row| row.undated > 0).map(|row| {
+            format!("route {}: {} of {} had no date", row.route, row.undated, counted(row.grants, "grant"))
         });
-        Check::ok(NAME, "every routed policy requires it").warn(
+        Check::ok(NAME, "every routed grant had a date").warn(
             found,
-            "after a failover, a claim without it can run twice: have callers send it, then set first_sent = \"required\" \
-             in both regions; see docs/guides/first-sent.md",
+            "after a failover, such claims wait for an operator: make keys as UUIDs of version 7, or send first_sent; \
+             see docs/guides/first-sent.md",
         )
     }
 }
@@ -146,41 +114,34 @@ impl Routes {
 mod tests {
     use super::super::check::Grade;
     use super::*;
-    use hapax_core::policy::PolicyRule;
-    use hapax_core::regions::RouteSettings;
+    use hapax_core::regions::{Prefix, RouteSettings};
     use serde_json::json;
 
-    fn graded(voter: &serde_json::Value, policies: Option<PolicyTable>) -> Vec<(&'static str, Grade)> {
+    fn graded(voter: &serde_json::Value, undated: Option<u64>) -> Vec<(&'static str, Grade)> {
         let route = json!({
             "route": "acme", "role": "home", "home": "eu", "standby": "us", "witness": "ap", "generation": 1,
             "settings": RouteSettings::default(), "is_serving": true, "horizon_left_ms": 9000, "lag_ms": 20,
             "is_forced": false, "has_lost_votes": false, "policies_differ": false, "conflicts": 0, "voters": [voter],
         });
         let status = serde_json::from_value(json!({"region": "eu", "routes": [route], "lasting_gaps": []}));
-        let checks = Routes { status: Ok(status.unwrap()), policies: Ok(policies) }.checks(None);
+        let row = |undated| UndatedRow { route: Prefix::new("acme").unwrap(), grants: 9, undated };
+        let checks =
+            Routes { status: Ok(status.unwrap()), undated: Vec::from_iter(undated.map(row)) }.checks();
         checks.iter().filter(|it| it.grade != Grade::Ok).map(|it| (it.name, it.grade)).collect()
     }
 
     #[test]
-    fn only_routed_policies_need_first_sent_and_nothing_unknown_is_fine() {
+    fn undated_grants_are_a_warning_and_nothing_unknown_is_fine() {
         let up = |ms: u64| json!({"region": "ap", "is_up": true, "clock_skew_ms": ms});
-        let policy = Policy { first_sent: FirstSentRule::Required, ..Policy::default() };
-        let rules = vec![PolicyRule { tenant: "acme".to_owned(), operation: None, policy }];
-        let mut table = PolicyTable { rules, ..PolicyTable::default() };
-        assert_eq!(graded(&up(0), Some(table.clone())), []);
-        assert_eq!(graded(&up(1500), Some(table.clone())), [("region-clocks", Grade::Warning)]);
-        table.rules.push(PolicyRule {
-            tenant: "acme/m-1".to_owned(),
-            operation: None,
-            policy: Policy::default(),
-        });
-        assert_eq!(graded(&up(0), Some(table)), [("region-first-sent", Grade::Warning)]);
+        assert_eq!(graded(&up(0), Some(0)), []);
+        assert_eq!(graded(&up(1500), Some(0)), [("region-clocks", Grade::Warning)]);
+        assert_eq!(graded(&up(0), Some(3)), [("region-undated", Grade::Warning)]);
         assert_eq!(
             graded(&json!({"region": "ap", "is_up": false}), None),
             [
                 ("region-voters", Grade::Warning),
                 ("region-clocks", Grade::Skipped),
-                ("region-first-sent", Grade::Skipped)
+                ("region-undated", Grade::Skipped)
             ]
         );
     }

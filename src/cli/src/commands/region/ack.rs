@@ -73,7 +73,7 @@ impl Other {
 
     /// The words of the command that lists it.
     fn listing(&self) -> String {
-        format!("conflicts {}", self.pair.tenant)
+        format!("region conflicts {}", self.pair.tenant)
     }
 }
 
@@ -86,7 +86,7 @@ impl AckArgs {
     ) -> anyhow::Result<Exit> {
         let (pair, key_hex) = self.run.address();
         let run = Other { pair, key_hex, token: self.run.token, seen: Vec::new() };
-        match order::send(session, &run.question(self.keep, &self.reason)?, globals.timeout).await? {
+        match order::send(session.client(), &run.question(self.keep, &self.reason)?, globals.timeout).await? {
             Ok(true) => {}
             Ok(false) => bail!("{NO_SUCH_RUN}, and only a run shown as other can be acknowledged"),
             Err(error) => return order::refused(&error, &run.listing(), globals, screen),
@@ -114,7 +114,7 @@ impl AckAllArgs {
         let mut acknowledged = 0;
         let mut in_doubt = 0;
         for run in &runs {
-            match order::send(session, &run.question(false, &self.reason)?, globals.timeout).await? {
+            match order::send(session.client(), &run.question(false, &self.reason)?, globals.timeout).await? {
                 Ok(true) => acknowledged += 1,
                 Ok(false) => continue,
                 Err(error) => {

@@ -191,9 +191,9 @@ impl RegionArgs {
         screen.warn(warning(&change).map(str::to_owned).as_slice())?;
         let question =
             Question::Region(RegionQuestion::Change { route: route.clone(), change: change.clone() });
-        let status: RegionStatus = match order::send(&session, &question, globals.timeout).await? {
+        let status: RegionStatus = match order::send(session.client(), &question, globals.timeout).await? {
             Ok(status) => status,
-            Err(error) => return order::refused(&error, "status", globals, screen),
+            Err(error) => return order::refused(&error, "region status", globals, screen),
         };
         screen.show(
             &serde_json::to_value(&status)?,
@@ -250,6 +250,6 @@ fn typed(route: &Prefix) -> String {
     paste::word(route.as_str())
 }
 
-fn prefix(text: &str) -> Result<Prefix, String> {
+pub(super) fn prefix(text: &str) -> Result<Prefix, String> {
     Prefix::new(text).map_err(|invalid| invalid.to_string())
 }

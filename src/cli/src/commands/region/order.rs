@@ -7,9 +7,9 @@ use crate::args::Globals;
 use crate::exit::Exit;
 use crate::render::Screen;
 use crate::render::reports::Commands;
-use crate::session::{Session, shown};
+use crate::session::shown;
 use bytes::Bytes;
-use hapax_client::Error;
+use hapax_client::{Client, Error};
 use hapax_core::{ErrorCode, Refusal};
 use hapax_server::telemetry::report::{Question, RegionQuestion};
 use serde::de::DeserializeOwned;
@@ -23,14 +23,14 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Sends an order once. The outer error means that it was not sent.
 pub(crate) async fn send<T: DeserializeOwned>(
-    session: &Session,
+    client: &Client,
     order: &Question,
     within: Duration,
 ) -> anyhow::Result<Result<T, Error>> {
     let (order, within) = (serde_json::to_vec(order)?, within.max(ORDER_TIMEOUT));
     let probe = serde_json::to_vec(&Question::Region(RegionQuestion::Status))?;
     // So the inspector's own limit never ends the wait.
-    let mut inspector = session.client().within(within.saturating_add(PROBE_TIMEOUT)).inspect().await?;
+    let mut inspector = client.within(within.saturating_add(PROBE_TIMEOUT)).inspect().await?;
     Ok(exchange(async |json| inspector.ask(json).await, (&order, &probe), within).await)
 }
 
@@ -61,11 +61,11 @@ fn may_be_own(error: &Error) -> bool {
     error.is_definite() && matches!(error.code(), ErrorCode::Unavailable | ErrorCode::Deadline)
 }
 
-/// Prints the error of an order; `hapax region WORDS` shows whether it took effect.
-pub(super) fn refused(error: &Error, words: &str, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
+/// Prints the error of an order; `hapax WORDS` shows whether it took effect.
+pub(crate) fn refused(error: &Error, words: &str, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
     screen.error(&shown(error))?;
     if !error.is_definite() && !screen.json {
-        let command = Commands { options: globals.to_reach() }.of_cluster(&format!("region {words}"));
+        let command = Commands { options: globals.to_reach() }.of_cluster(words);
         screen
             .err(&format!("\nnext: it may still be under way; before you repeat it, read\n  {command}\n"))?;
     }

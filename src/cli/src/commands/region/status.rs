@@ -114,8 +114,8 @@ pub(in crate::commands) fn advice(trouble: &Trouble) -> String {
             "read the status in the other regions; if none serves, run `hapax region failover {route}` in the one that should"
         ),
         TroubleKind::Conflicts => format!("keys may have run in both regions: see `hapax region conflicts {route}`"),
-        TroubleKind::Gap => "bring the former home back with its data, or remove the route with --force if that is lost; until then, claims that may have run there are in doubt, \
-             or follow the policy on_gap"
+        TroubleKind::Gap => "bring the former home back with its data, or remove the route with --force if that is lost; until then, \
+             claims that may have run there are in doubt, or wait: see `hapax status`"
             .to_owned(),
         TroubleKind::LostVotes => {
             "it was restored, recovered or set back to a copy of its disks, or the other region has removed the route by force. \
@@ -139,8 +139,8 @@ pub(in crate::commands) fn advice(trouble: &Trouble) -> String {
             "send their callers to the other region, or add the route again there. \
              `hapax region route remove {route} --serve-empty` lets this one grant their keys anew"
         ),
-        TroubleKind::LastingGap => "requests first sent before then follow the policy on_gap, \
-             until retention and memory have passed"
+        TroubleKind::LastingGap => "requests from before then follow the policy on_gap, until retention and memory have passed, \
+             or you have imported them: see `hapax gap close --help`"
             .to_owned(),
     }
 }

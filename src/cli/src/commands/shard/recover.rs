@@ -3,7 +3,7 @@
 //! Contract: nothing changes before the operator has seen what is left and has confirmed. A shard with a leader is never
 //! recovered. The nodes carry a recovery out by themselves, so the command may be interrupted and run again.
 
-use crate::commands::restore::LOST_WORK;
+use crate::commands::gap;
 use crate::exit::Exit;
 use crate::render::Screen;
 use crate::survey::Survey;
@@ -35,6 +35,10 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 const DESTROY_FIRST: &str = "Destroy the lost nodes first: if they come back apart from the others, they grant the same keys again.\n";
 const CHANGED: &str = "the cluster has changed in the meantime: run the command again";
+const HELD: &str = "\
+next: a node is held at an earlier protocol, so no gap has opened. Keep callers away, finish the upgrade, and then
+  hapax gap declare --reason TEXT
+";
 const NEXT: &str =
     "next: add nodes until `hapax shard list` shows enough replicas; then `hapax shard drop-old all`\n";
 
@@ -117,8 +121,16 @@ impl RecoverArgs {
     /// Runs the command.
     pub(super) async fn run(&self, client: &Client, screen: Screen) -> anyhow::Result<Exit> {
         let recovered = self.recover(client, &|text| screen.err(text)).await?;
+        let has_lost = recovered.iter().any(|shard| *shard != META_SHARD);
         report(screen, "recovered", recovered.into_iter())?;
-        screen.err(&format!("{LOST_WORK}\n{NEXT}"))?;
+
+        let is_held = Survey::take(client).await.is_ok_and(|survey| survey.map.losses().is_none());
+        match (has_lost, is_held) {
+            (false, _) => {}
+            (true, false) => screen.err(gap::NEXT)?,
+            (true, true) => screen.err(HELD)?,
+        }
+        screen.err(NEXT)?;
         Ok(Exit::Ok)
     }
 

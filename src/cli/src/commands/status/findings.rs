@@ -4,7 +4,7 @@ use super::nodes::Nodes;
 use crate::render::figures::{age, counted};
 use hapax_client::{Error, ErrorCode, NodeReport};
 use hapax_raft::cluster::status::{CAN_LEAD, DIFFER};
-use hapax_server::telemetry::inspect::route_reasons;
+use hapax_server::telemetry::inspect::{gap_reason, route_reasons};
 use hapax_server::telemetry::report::{ClusterState, Condition};
 use hapax_wire::client::ShardTable;
 use hapax_wire::status::{NodeStatus, ShardRole, ShardStatus};
@@ -87,6 +87,7 @@ impl Findings {
         }
         let alarms = self.state.as_ref().map_or(0, |state| state.alarms.len() as u64);
         reasons.extend((alarms > 0).then(|| counted(alarms, "active alarm")));
+        reasons.extend(self.state.iter().filter_map(gap_reason));
         reasons.extend(self.state.iter().flat_map(route_reasons));
         let condition = match &self.state {
             _ if !is_known => return (None, reasons),

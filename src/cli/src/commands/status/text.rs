@@ -2,6 +2,7 @@
 
 use super::findings::{Findings, is_refusal};
 use super::tables;
+use crate::commands::gap;
 use crate::render::figures::{age, count, counted, decimal, money};
 use crate::render::grid::Column::{Figure, Text};
 use crate::render::grid::Grid;
@@ -24,6 +25,7 @@ pub(super) fn as_text(found: &Findings, commands: &Commands, now_ms: u64) -> She
             sheet.say(day(state));
             reports::missing(&mut sheet, &state.missing, "calls and alarms");
             state.balances.iter().for_each(|all| balances::add_not_enforced(&mut sheet, all, SHOWN_MAX));
+            gap::add_to(&mut sheet, &state.gaps, commands);
             add_alarms(&mut sheet, state, commands);
             add_doubts(&mut sheet, &state.doubts, commands);
         }

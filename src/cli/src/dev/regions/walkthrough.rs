@@ -39,8 +39,10 @@ two charges do not reach {first}; then {second} is cut off instead, and {first} 
   {second} run payments.charge c-$n {CHARGE}
   links --cut {second}
   until {first} region failover '*'; do sleep 1; done
-the retry with --first-sent is in doubt; the one without runs again:
+the retry with --first-sent is in doubt; the one without waits, and runs again only if you accept the loss:
   {first} run payments.charge b-$n --first-sent ${{n}}000 {CHARGE}
+  {first} run payments.charge c-$n {CHARGE}
+  {first} gap close --accept-loss --reason demo
   {first} run payments.charge c-$n {CHARGE}
   {first} region status
 {second} returns: the doubt becomes a replay, and the second run is a conflict:

@@ -384,5 +384,6 @@ fn claim(
         forgotten_at: None,
         dated: None,
         lacks_id: false,
+        gaps: None,
     }
 }

@@ -8,7 +8,7 @@ use hapax_core::policy::{FirstSentRule, Mode, OnGap};
 use hapax_core::regions::ancestry::Missed;
 use hapax_core::regions::ancestry::PAYLOAD_BYTES_MAX;
 use hapax_core::regions::verb::{Merge, Store};
-use hapax_core::regions::{Extension, Gap, Prefix, RegionVerb, RouteSettings, RouteTable, Vote};
+use hapax_core::regions::{Extension, Gap, KnownGaps, Prefix, RegionVerb, RouteSettings, RouteTable, Vote};
 use hapax_core::request::{Ask, ClaimAsk};
 use hapax_core::{
     Command, ErrorCode, LogTime, Metadata, Outcome, OutcomeClass, Policies, Policy, PolicyTable, Prepared,
@@ -27,6 +27,22 @@ fn is_unavailable(reply: &Reply) -> bool {
 fn grant_new(region: &mut Region) -> Token {
     let address = address_of("acme", "pay", &region.next_token().to_string());
     granted(&region.apply(Command { address, ..claim(1) })).token
+}
+
+#[test]
+fn a_home_that_has_lost_records_writes_no_doubt_that_could_replace_the_result_in_the_standby() {
+    let mut pair = pair();
+    let lost = Gap::assumed(LogTime(1_000), Token::from(1));
+    let dated = |lost| {
+        claim_with(1, |claim| {
+            claim.first_sent = Some(LogTime(1));
+            claim.gaps = Some(Box::new(KnownGaps { lost: Some(lost), ..Default::default() }));
+        })
+    };
+
+    let reply = pair[EU].apply(dated(lost.shown()));
+    assert!(matches!(&reply, Reply::Error(it) if it.field.as_deref() == Some("gap")), "{reply:?}");
+    assert!(matches!(pair[EU].apply(dated(lost)), Reply::InDoubt(_)));
 }
 
 #[test]
@@ -100,8 +116,7 @@ fn a_gap_that_turns_out_to_be_lasting_keeps_the_doubts_of_its_time() {
         pair.seal();
         pair.ship(EU);
         pair.close_gap();
-        let lasting_gaps =
-            vec![(Prefix::new("acme").unwrap(), Gap { end: LogTime(500), floor: Token::from(1) })];
+        let lasting_gaps = vec![(Prefix::new("acme").unwrap(), Gap::assumed(LogTime(500), Token::from(1)))];
         let table = RouteTable { lasting_gaps, ..pair[US].table() };
         pair[US].set_routes(table);
         pair[US].clear();
@@ -112,7 +127,7 @@ fn a_gap_that_turns_out_to_be_lasting_keeps_the_doubts_of_its_time() {
 #[test]
 fn a_gap_outlasts_its_route_for_retention_and_memory() {
     let mut region = Region::new(US, RouteSettings::default(), 0);
-    let gap = Gap { end: LogTime(1_000), floor: Token::of_grant(1, 0, 0).unwrap() };
+    let gap = Gap::assumed(LogTime(1_000), Token::of_grant(1, 0, 0).unwrap());
     let lasting_gaps = vec![(Prefix::new("acme").unwrap(), gap)];
     region.set_routes(RouteTable { version: 1, floor: gap.floor, lasting_gaps, ..RouteTable::default() });
     let at = |now: u64, command: Command| {

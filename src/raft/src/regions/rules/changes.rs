@@ -147,7 +147,9 @@ pub(super) fn remove_alone(ledger: &mut Ledger, id: u64, known: &Known) -> Resul
 
     // Rules 6 and 7, without a voter that could say how far the other region has come.
     let gap = assumed_extension(entry, known).gap(entry.route.settings.max_skew_ms);
-    entry.phase = Phase::Inheriting(gap);
+    // Rule 30: a home that has all of the other region's records only assumes that it was deposed.
+    let is_whole = entry.is_drained() && !entry.has_lost_votes;
+    entry.phase = Phase::Inheriting(if is_whole { gap } else { known.showing(gap) });
     ledger.next_floor = ledger.next_floor.max(gap.floor);
     Ok(())
 }

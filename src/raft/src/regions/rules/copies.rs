@@ -1,6 +1,7 @@
 //! What the ledger notes about the records of a route: a sweep has ended, or the other region has lost some.
 
 use super::entry::{Entry, Phase};
+use super::known::Known;
 use super::ledger::Ledger;
 use hapax_core::regions::{Extension, Gap};
 use hapax_core::{LogTime, Token};
@@ -26,7 +27,7 @@ pub(super) fn end_sweep(entry: &mut Entry, chore: Chore, stood: u64, now: LogTim
 
 /// Rule 17: a source shard was recovered or restored at `seeded`. What it had not shipped by then may be lost for ever, although
 /// its feed will end with a seal.
-pub(super) fn note_loss(ledger: &mut Ledger, id: u64, seeded: LogTime, position: Token) {
+pub(super) fn note_loss(ledger: &mut Ledger, id: u64, seeded: LogTime, position: Token, known: &Known) {
     let Some(entry) = ledger.entry(id) else { return };
     let theirs = entry.theirs();
 
@@ -50,6 +51,9 @@ pub(super) fn note_loss(ledger: &mut Ledger, id: u64, seeded: LogTime, position:
     // A loss from before the route: all that was granted since has the epoch of today's tokens.
     if entry.copy.number == 0 && gap.end < entry.copy.began {
         gap.floor = Token::of_grant(position.epoch(), 0, 0).unwrap_or(gap.floor);
+    } else if (!entry.is_drained() || entry.has_assumed_gap()) && gap.end >= entry.copy.began {
+        // Rule 30: the other region may have been home since this one last drained it.
+        gap = known.showing(gap);
     }
 
     // Rule 7 lifts its tokens only above the other region's ceiling.

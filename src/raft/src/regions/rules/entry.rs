@@ -358,7 +358,7 @@ impl Entry {
             return;
         }
 
-        let gap = Gap { end: now.after(self.route.settings.max_skew_ms), floor: self.ceiling() };
+        let gap = Gap::assumed(now.after(self.route.settings.max_skew_ms), self.ceiling());
         self.added.start = Some(match self.added.start {
             Some(earlier) => Start { at: now, gap: earlier.gap.join(gap), ..earlier },
             None => Start { at: now, gap, is_open: false, withheld: None },

@@ -84,7 +84,7 @@ fn change(ledger: &mut Ledger, event: Event, known: &Known) -> Result<(), Refusa
         Event::Swept { id, chore, stood } => {
             ledger.change_entry(id, |it| copies::end_sweep(it, chore, stood, now));
         }
-        Event::SourceSeeded { id, at, position } => copies::note_loss(ledger, id, at, position),
+        Event::SourceSeeded { id, at, position } => copies::note_loss(ledger, id, at, position, known),
     }
     Ok(())
 }

@@ -163,6 +163,9 @@ impl Turn<'_> {
 
         if entry.lacks_nothing() {
             entry.gap = None;
+        } else if entry.is_drained() {
+            // Rule 30: what is left of the gap is only assumed.
+            entry.gap = entry.gap.map(Gap::only_assumed);
         }
     }
 
@@ -258,7 +261,7 @@ impl Turn<'_> {
         if entry.lacks_nothing() {
             entry.gap = None;
         } else if !entry.is_drained() {
-            entry.open_gap(gap);
+            entry.open_gap(self.known.showing(gap));
         } else if let Some(open) = &mut entry.gap {
             // Rules 26 and 28: a forgotten turn may have taken over the other region's open records.
             open.floor = open.floor.max(gap.floor);

@@ -133,7 +133,7 @@ impl Quorum<'_> {
         }
 
         // The other region has begun at a ceiling of this one, or at its own.
-        entry.open_gap(Gap { end, floor: Extension::ceiling_above(entry.ceiling()) });
+        entry.open_gap(Gap::assumed(end, Extension::ceiling_above(entry.ceiling())));
         entry.added.restarts.assumed_end = Some(end);
         entry.added.restarts.own = None;
     }

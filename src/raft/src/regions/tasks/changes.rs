@@ -4,7 +4,7 @@
 //! operator; only an `add` that was interrupted must be repeated or removed. Repeating a change is no error.
 
 use super::ballots::{self, VOTE_TIMEOUT};
-use super::{descriptions, founding, removed, status};
+use super::{descriptions, founding, gaps, removed, status};
 use crate::regions::coordinator::Coordinator;
 use crate::regions::leaders::TASK_TIMEOUT;
 use crate::regions::refusals::{invalid, is_removed_by_force, unavailable, unexpected_reply};
@@ -35,6 +35,7 @@ pub(in crate::regions) async fn carry_out(
         found.ok_or_else(|| invalid(format!("this region has no route {prefix}: see `hapax region status`")));
     match change {
         RouteChange::Add { standby, witness, settings } => {
+            gaps::check_closed(&coordinator.region, prefix)?;
             Box::pin(add(coordinator, prefix, standby, witness, settings)).await
         }
         RouteChange::Remove { force: false } => remove(coordinator, &entry?).await,
@@ -130,7 +131,7 @@ async fn gather(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal>
     let gaps = ledger.lasting_gaps().iter().filter(|(under, _)| under.overlaps(&route.prefix));
     let narrower =
         |under: &Prefix| if route.prefix.contains(under) { under.clone() } else { route.prefix.clone() };
-    let gaps: Vec<_> = gaps.map(|(under, gap)| (narrower(under), *gap)).collect();
+    let gaps: Vec<_> = gaps.map(|(under, gap)| (narrower(under), gap.only_assumed())).collect();
     let joins = route.other_voters(Side::First).map(|name| {
         let lasting_gaps = if route.side_of(name).is_some() { gaps.clone() } else { Vec::new() };
         let join = Join { route: route.clone(), extension: entry.vote().of(Side::First), lasting_gaps };

@@ -6,6 +6,7 @@ pub(super) mod descriptions;
 pub(super) mod feed_pull;
 pub(super) mod feed_source;
 pub(super) mod founding;
+pub(super) mod gaps;
 pub(super) mod publish;
 pub(super) mod removed;
 pub(super) mod start_check;

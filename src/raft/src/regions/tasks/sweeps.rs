@@ -9,9 +9,9 @@ use crate::regions::local::LocalRegion;
 use crate::regions::refusals::{unavailable, unexpected_reply};
 use crate::regions::rules::{Entry, Event};
 use crate::shard::replica::Replica;
-use hapax_core::regions::{Duty, Prefix, RegionVerb};
+use hapax_core::regions::{Admission, Duty, Prefix, RegionVerb};
 use hapax_core::split::Slice;
-use hapax_core::{Address, Refusal};
+use hapax_core::{Address, Record, Refusal};
 use hapax_store::records::PageSize;
 use hapax_wire::peer::routes::{Chore, RoutesReply, Sweep, Task};
 use std::sync::Arc;
@@ -44,7 +44,7 @@ pub(super) async fn has_records(region: &Arc<LocalRegion>, prefix: &Prefix) -> R
 }
 
 /// Works through all shards; returns whether there was a record to work on.
-async fn sweep(region: &Arc<LocalRegion>, prefix: &Prefix, chore: Chore) -> Result<bool, Refusal> {
+pub(super) async fn sweep(region: &Arc<LocalRegion>, prefix: &Prefix, chore: Chore) -> Result<bool, Refusal> {
     let mut has_found = false;
     let mut left: Vec<(Slice, Option<Address>)> =
         region.context().map.now().slices().map(|it| (it, None)).collect();
@@ -75,7 +75,9 @@ pub(in crate::regions) async fn sweep_page(
     let (page, meta) = leaders::read(move || {
         let (ranges, after) = (prefix.ranges(), after.as_ref().map(Address::canonical));
         let page = match chore {
-            Chore::Clear(_) => state.records.scan_all_doubts(&ranges, after, PAGE.rows),
+            Chore::Clear(_) | Chore::ClearImported(_) => {
+                state.records.scan_all_doubts(&ranges, after, PAGE.rows)
+            }
             Chore::Find | Chore::Drop(_) => state.records.scan_page(&ranges, after, PAGE),
         };
         page.inspect_err(|error| state.note(error)).map_err(|error| error.to_string())
@@ -100,8 +102,19 @@ pub(in crate::regions) async fn sweep_page(
                 rows.filter(|(_, record)| record.gap_doubt().is_some_and(|suspect| suspect.route == id));
             doubts.map(|(address, record)| RegionVerb::Clear(record.token).on(address)).collect()
         }
-        Chore::Drop(_) | Chore::Clear(_) => {
-            return Err(unavailable("the shard does not have the newest routes yet"));
+        Chore::ClearImported(version) if region.context().map.now().version >= version => {
+            let table = meta.routes.table.as_deref();
+            let is_imported = |(address, record): &(Address, Arc<Record>)| {
+                let is_home = table.is_none_or(|table| table.admission(address, meta.time) == Admission::All);
+                let known = replica.state().known_gaps(address);
+                let may_lack = known.is_some_and(|it| it.may_lack(table, address, record.terms, meta.time));
+                record.is_only_suspect() && is_home && !may_lack
+            };
+            let doubts = rows.filter(is_imported);
+            doubts.map(|(address, record)| RegionVerb::ClearImported(record.token).on(address)).collect()
+        }
+        Chore::Drop(_) | Chore::Clear(_) | Chore::ClearImported(_) => {
+            return Err(unavailable("the shard does not have the newest routes or map yet"));
         }
     };
     let has_found = !commands.is_empty();

@@ -17,7 +17,7 @@ use crate::shard::consensus::retained_log::RetainedLog;
 use crate::shard::consensus::running_claims::RunningClaims;
 use hapax_core::facts::Facts;
 use hapax_core::prevented::Event;
-use hapax_core::regions::{Gap, ShardRoutes};
+use hapax_core::regions::{Gap, KnownGaps, Losses, ShardRoutes};
 use hapax_core::split::ShardSplit;
 use hapax_core::{
     Address, Change, Command, Lag, LogTime, Record, Reply, ShardState, State, Step, Verb, protect,
@@ -27,6 +27,7 @@ use hapax_host::stop::StopFlag;
 use hapax_store::log::LogPosition;
 use hapax_store::records::{ShardRecords, StoreError};
 use hapax_wire::ids::{NodeId, ReplicaId};
+use hapax_wire::map::Map;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -114,7 +115,9 @@ pub struct ReplicaState {
     pub routes: AppliedRoutes,
     /// When its group was recovered or restored, and the epoch of its tokens since.
     pub seeded: Option<(LogTime, u8)>,
-    /// The same over all replicas of this node.
+    /// The newest map of this node.
+    pub map: watch::Receiver<Arc<Map>>,
+    /// The table over all replicas of this node.
     pub node_routes: Arc<NodeRoutes>,
     /// Metrics.
     pub observer: Arc<dyn Observer>,
@@ -197,13 +200,30 @@ impl ReplicaState {
         }
     }
 
-    /// What its group has lost when it was last recovered or restored, if ever.
+    /// What its group has lost when it was last recovered or restored, or by a loss that an operator has declared.
     #[must_use]
     pub fn lost(&self) -> Option<Gap> {
-        let (end, epoch) = self.seeded?;
-        let applied = self.applied.lock();
-        let end = applied.split.get().map_or(end, |split| end.max(split.lost_until));
-        Some(Gap { end, floor: applied.routes.token_after(epoch, 0) })
+        let seeded = self.seeded.map(|(end, epoch)| {
+            let applied = self.applied.lock();
+            let end = applied.split.get().map_or(end, |split| end.max(split.lost_until));
+            Gap::assumed(end, applied.routes.token_after(epoch, 0))
+        });
+        let declared = self.map.borrow().losses().and_then(Losses::declared);
+        seeded.into_iter().chain(declared).reduce(Gap::join)
+    }
+
+    /// What a claim on an address must know of gaps; `None` if it can meet none.
+    #[must_use]
+    pub fn known_gaps(&self, address: &Address) -> Option<KnownGaps> {
+        let lost = self.lost().filter(|_| !address.is_reserved());
+        let is_in_table = self.routes.table().is_some_and(|table| table.gaps(address).next().is_some());
+        if lost.is_none() && !is_in_table {
+            return None;
+        }
+
+        let wall = LogTime(self.env.clock.wall_ms());
+        let known = self.map.borrow().losses().unwrap_or(&Losses::default()).over(address, lost, wall);
+        (is_in_table || known.lost.is_some() || !known.floor.is_none()).then_some(known)
     }
 
     /// That, and the gaps of routes over an address.

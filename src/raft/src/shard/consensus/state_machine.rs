@@ -146,6 +146,9 @@ impl StateMachine {
                     {
                         self.shard.node_routes.count(route, RouteCount::Gap(reply), 1);
                     }
+                    if let Some(route) = table.and_then(|table| table.find(&step.command.address)) {
+                        self.shard.node_routes.count_grant(&route.route.prefix, &step);
+                    }
                 }
             })
             .map_err(|error| io::Error::other(error.to_string()))?;

@@ -171,6 +171,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
             .and_then(|row| row.lineage.seed)
             .filter(|it| it.epoch > 0)
             .map(|it| (it.at, it.epoch)),
+        map: context.map.subscribe(),
         node_routes: Arc::clone(&context.routes),
         observer: Arc::clone(&context.observer),
     };

@@ -167,9 +167,12 @@ impl QueuedCall {
                 Purpose::Free
             }
             Verb::Region(RegionVerb::Merge(_)) | Verb::Split(_) => Purpose::Begin,
-            Verb::Region(RegionVerb::Clear(_) | RegionVerb::Acknowledge(_) | RegionVerb::SettleSeen(_)) => {
-                Purpose::End
-            }
+            Verb::Region(
+                RegionVerb::Clear(_)
+                | RegionVerb::ClearImported(_)
+                | RegionVerb::Acknowledge(_)
+                | RegionVerb::SettleSeen(_),
+            ) => Purpose::End,
         }
     }
 

@@ -20,7 +20,7 @@ use hapax_wire::client::init::{InitAsk, InitReply, InitRequest};
 use hapax_wire::client::{CHANGES, Calls, InspectAsk, ToServer};
 use hapax_wire::founding::VERSION_OF_FOUNDINGS;
 use hapax_wire::map::{Change, Map, Standing};
-use hapax_wire::version::VERSION_OF_SPLITS;
+use hapax_wire::version::{VERSION_OF_GAPS, VERSION_OF_SPLITS};
 use hapax_wire::{Decoder, limits};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -480,9 +480,11 @@ impl<S: Service> Reader<'_, S> {
         };
         let changed = change(&self.shared.service);
         let knows_splits = self.version >= VERSION_OF_SPLITS;
+        let knows_gaps = self.version >= VERSION_OF_GAPS;
         let outbox = Arc::clone(&self.outbox);
         hapax_host::task::spawn(async move {
             let changed = changed.await.map(|map| if is_admin { map } else { map.withhold_policies() });
+            let changed = changed.map(|map| if knows_gaps { map } else { map.before_gaps() });
             let changed = changed.map(|map| if knows_splits { map } else { map.as_founded() });
             let changed = changed.and_then(|map| match map.to_bytes() {
                 Ok(bytes) => Ok(bytes.into()),

@@ -5,12 +5,13 @@
 
 use super::{Hub, PairDoubts, clocks, doubts, fit, not_running, running, splits};
 use crate::telemetry::report::{
-    Alarm, Balances, Heavy, Pair, RunningClaim, SplitRow, TenantReport, WatchFilter, Watched,
+    Alarm, Balances, Heavy, Pair, RunningClaim, SplitRow, TenantReport, UndatedRow, WatchFilter, Watched,
 };
 use crate::telemetry::traffic::TrafficReport;
 use crate::text::values;
 use hapax_core::{Address, Blob, ErrorCode, Key, Operation, Refusal, Tenant};
 use hapax_host::env;
+use hapax_raft::base::routes::RouteCount;
 use hapax_raft::node::{Node, Readiness};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -62,7 +63,18 @@ pub(crate) struct StatePart {
     pub(crate) splits: Vec<SplitRow>,
     #[serde(default)]
     pub(crate) balances: Option<Balances>,
+    #[serde(default)]
+    pub(crate) undated: Vec<UndatedRow>,
     pub(crate) is_cut: bool,
+}
+
+/// The grants that a node has made under each route.
+fn undated(node: &Node) -> Vec<UndatedRow> {
+    let rows = node.context().routes.counts().into_iter().filter_map(|(route, counts)| {
+        let undated = counts.get(&RouteCount::GrantedUndated).copied().unwrap_or(0);
+        Some(UndatedRow { route, grants: *counts.get(&RouteCount::Granted)?, undated })
+    });
+    rows.collect()
 }
 
 /// One node's alarms.
@@ -183,6 +195,7 @@ impl Hub {
         let mut alarms = self.alarms.list(0, now);
         alarms.retain(|alarm| alarm.until_ms.is_none());
         StatePart {
+            undated: undated(node),
             not_ready: match node.readiness() {
                 Readiness::Ready => None,
                 Readiness::NotReady { reasons } => Some(quote(reasons.first().map_or("", String::as_str))),

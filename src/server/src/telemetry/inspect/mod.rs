@@ -3,6 +3,7 @@
 //! Contract: it needs no quorum, and a silent node delays an answer only briefly. The state and the busiest pairs are gathered
 //! at most once a second, however many ask. Every answer fits a client's frame; one that was cut for that says so.
 
+mod gaps;
 mod inbox;
 mod question;
 mod reports;
@@ -11,6 +12,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
+pub use gaps::{describe_gap, gap_reason};
 pub use question::{Target, check, parse, region_address, target};
 pub use routes::{Trouble, TroubleKind, route_reasons, troubles};
 
@@ -173,9 +175,11 @@ async fn gather(hub: &Arc<Hub>, node: &Node, routes: Arc<LatestRoutes>) -> Optio
     let heard: Vec<_> =
         statuses.into_iter().zip(parts).map(|(status, part)| state::Heard { status, part }).collect();
     let own = node.table().nodes.into_iter().find(|it| it.id == node.context().config.node.as_u64());
+    let (gaps, memory_ms) = (node.regions().gaps(), node.context().map.policies().longest_memory_ms);
     let merge = move || {
         let (mut state, top) = state::merge(&map, &heard, me, at_ms);
         state.client_addr = own.map(|it| it.client_addr);
+        gaps::add(&mut state, gaps, memory_ms);
         if let Some(routes) = routes {
             routes::add(&mut state, routes);
         }

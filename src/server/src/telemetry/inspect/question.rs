@@ -91,7 +91,9 @@ fn check_region(access: &Access, client: &Principal, question: &RegionQuestion) 
     match question {
         RegionQuestion::Status => access.check_monitor(client),
         RegionQuestion::Visible { .. } => Ok(()),
-        RegionQuestion::Change { .. } => access.check_cluster(client),
+        RegionQuestion::Change { .. }
+        | RegionQuestion::CloseGaps { .. }
+        | RegionQuestion::DeclareLoss { .. } => access.check_cluster(client),
         RegionQuestion::Conflicts { under, .. } => access.check_prefix(client, Role::Operator, under),
         RegionQuestion::Conflict { pair, key_hex, .. } => {
             let address = region_address(pair, key_hex)?;

@@ -122,7 +122,7 @@ pub fn troubles(status: &RegionStatus) -> Vec<Trouble> {
     let lasting = status.lasting_gaps.iter().map(|gap| Trouble {
         route: gap.prefix.clone(),
         kind: TroubleKind::LastingGap,
-        what: format!("a gap up to {} cannot be closed", utc(gap.end_ms)),
+        what: format!("no region can close the gap up to {}", utc(gap.end_ms)),
         cause: None,
     });
     let mut all: Vec<Trouble> = status.routes.iter().flat_map(of_route).chain(lasting).collect();

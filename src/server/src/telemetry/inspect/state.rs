@@ -79,6 +79,8 @@ pub(super) fn merge(map: &Map, heard: &[Heard], me: String, at_ms: u64) -> (Clus
         missing: missing.clone(),
         regions: None,
         regions_error: None,
+        gaps: Vec::new(),
+        undated: super::gaps::undated(parts()),
     };
     (state.condition, state.reasons) = judge(&state, &nodes);
     let keys = keys(heavy.into_iter().flat_map(|it| it.keys));

@@ -151,6 +151,9 @@ fn words(served: &Served<'_>, reply: &Reply, out: &mut String) -> fmt::Result {
     let text = match reply {
         Reply::Granted(it) => return granted(served, it, out),
         Reply::InFlight(it) => holder(it.attempt, out).map(|()| "is running")?,
+        Reply::InDoubt(it) if served.claim.is_some_and(|claim| claim.gaps.is_some()) => {
+            holder(it.attempt, out).map(|()| "may have happened, perhaps before records were lost")?
+        }
         Reply::InDoubt(it) => holder(it.attempt, out).map(|()| "may have happened")?,
         Reply::Mismatch(it) if it.revision && revision_of(served).is_some() => "the record has no revisions",
         Reply::Mismatch(it) if it.revision => "the record has revisions, and the claim has none",
@@ -163,6 +166,9 @@ fn words(served: &Served<'_>, reply: &Reply, out: &mut String) -> fmt::Result {
         Reply::Imported(state) => return write!(out, "the record is now {}", state.name().replace('_', " ")),
         Reply::Exists(it) if it.same => "the record agrees",
         Reply::Exists(_) => "the record has another request or outcome, and stays",
+        Reply::Error(it) if it.field.as_deref() == Some("gap") => {
+            error(it, out).map(|()| "; it waits until the gap after a loss of records is closed")?
+        }
         Reply::Error(it) => return error(it, out),
         Reply::Ended(Ended::Released) => "its claim was released",
         Reply::Ended(Ended::Lapsed) => "its lease had lapsed",

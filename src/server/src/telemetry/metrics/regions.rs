@@ -13,6 +13,10 @@ pub type RouteCounts = BTreeMap<Prefix, BTreeMap<RouteCount, u64>>;
 pub(crate) fn add(node: &Node, families: &mut Families) {
     let routes = node.regions().own_status().map(|status| status.routes).unwrap_or_default();
     of_routes(&routes, &node.context().routes.counts(), families);
+
+    let open = node.regions().gaps().iter().filter(|gap| gap.is_open).count();
+    let help = "Shows how many gaps stop claims without a date, until an operator closes them or the old home returns.";
+    families.single(Kind::Gauge, "hapax_gaps_open", help, open as f64);
 }
 
 /// Adds the metrics of these routes.
@@ -104,7 +108,7 @@ fn counters(counts: &RouteCounts, families: &mut Families) {
         help,
         &replies.map(|(name, reply)| (Some(("reply", name)), RouteCount::Gap(reply))),
     );
-    let help = "Counts the claims without first_sent that were granted while a gap was open; each may be a second run.";
+    let help = "Counts the claims without a date that were granted in a gap that is accepted or only assumed; each may be a second run.";
     counter("hapax_region_undated_grants_total", help, &[(None, RouteCount::Gap(GapReply::Undated))]);
     let ways = [
         ("replayed", RouteCount::Replayed),

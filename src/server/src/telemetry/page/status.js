@@ -117,8 +117,19 @@ function nodes(state) {
     ]));
 }
 
+/** Only a cluster with an open gap has this section. */
+function gaps(state) {
+  const open = (state.gaps ?? []).filter((gap) => gap.is_open);
+  if (open.length === 0) return null;
+  const row = ({ tenants: under, source, since_ms: since, end_ms: end }) => el("div", { class: "more", "data-key": `${source} ${under} ${end}` },
+    notice("bad", "A gap is open:", "work ", under !== "*" && ["of ", named(under), " "],
+      `${since === null ? "before" : `from ${dateOf(since)} to`} ${dateOf(end)} may be missing.`),
+    /^(\*|\w[\w./-]*)$/.test(under) && command(`hapax gap close '${under}' --imported --reason TEXT`));
+  return section("gaps", "Gaps", "keys without a date wait until you have imported that work, and closed the gap", open.map(row));
+}
+
 /** Only a cluster that is a region has this section. */
-function routes({ regions, regions_error: error }) {
+function routes({ regions, regions_error: error, undated = [] }) {
   if (error) return section("routes", "Routes", ["not known: ", named(error)]);
   if (!regions) return null;
   const member = (route, name) => [named(name),
@@ -130,9 +141,13 @@ function routes({ regions, regions_error: error }) {
     if (route.gap_end_ms !== null) return toned("bad", `open, to ${timeOf(route.gap_end_ms)}`);
     return route.role === "home" ? "none" : DASH;
   };
+  const withoutDate = (route) => {
+    const row = undated.find((it) => it.route === route.route);
+    return row ? [count(row.undated), " of ", count(row.grants)] : DASH;
+  };
   const more = (key, ...rest) => el("div", { class: "more", "data-key": key }, rest);
   const lasting = regions.lasting_gaps.map(({ prefix, end_ms: end }) => more(`gap ${prefix} ${end}`,
-    notice("warn", "A gap cannot be closed:", "requests of ", named(prefix), ` first sent before ${dateOf(end)} may have run.`)));
+    notice("warn", "No region can close a gap:", "requests of ", named(prefix), ` first sent before ${dateOf(end)} may have run.`)));
   const listings = regions.routes.filter((it) => it.conflicts > 0 && /^[\w./*-]+$/.test(it.route))
     .map(({ route }) => more(route, command(`hapax region conflicts ${route.startsWith("-") ? "-- " : ""}'${route}'`)));
   if (regions.routes.length === 0) return section("routes", "Routes", "none", lasting);
@@ -146,6 +161,7 @@ function routes({ regions, regions_error: error }) {
       ["Witness", "word", (route) => (route.witness === null ? "none" : member(route, route.witness))],
       ["Lag", "", (route) => lag(route.lag_ms)],
       ["Gap", "", gap],
+      ["Undated grants", "", withoutDate],
       ["In doubt", "", (route) => attention(route.in_doubt)],
       ["Conflicts", "", (route) => (route.conflicts > 0 ? toned("bad", count(route.conflicts)) : count(route.conflicts))],
     ]), listings, lasting);
@@ -247,7 +263,7 @@ function viewOf(state) {
   commandOptions = /^[\w.:[\]-]+$/.test(state.client_addr ?? "") ? `--cluster ${state.client_addr.replace(/^\[.*/, "'$&'")}` : "";
   const lead = notices(state).filter(Boolean);
   return el("div", {}, lead.length > 0 && el("div", { class: "notices", "data-key": "notices" }, lead),
-    [figures, alarms, routes, balance, operations, nodes, tenants, inDoubt, splits, shards].map((part) => part(state)));
+    [figures, gaps, alarms, routes, balance, operations, nodes, tenants, inDoubt, splits, shards].map((part) => part(state)));
 }
 
 function summaryOf(state) {

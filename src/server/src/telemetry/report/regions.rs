@@ -1,8 +1,8 @@
 //! What operators ask about routes, and the conflicts that they are shown.
 
 use super::Pair;
-use hapax_core::regions::Prefix;
 use hapax_core::regions::orders::RouteChange;
+use hapax_core::regions::{Closing, Prefix};
 use serde::{Deserialize, Serialize};
 
 /// A question about routes, or an order.
@@ -23,6 +23,22 @@ pub enum RegionQuestion {
         route: Prefix,
         /// The change.
         change: RouteChange,
+    },
+    /// Answered with the [gaps](hapax_core::regions::GapStatus) that it has closed. Role admin, for the tenant `.cluster`.
+    CloseGaps {
+        /// The tenants.
+        under: Prefix,
+        /// How.
+        how: Closing,
+        /// For the audit log.
+        reason: String,
+    },
+    /// Answered with the gap that it has opened, in a list. The same role.
+    DeclareLoss {
+        /// The highest token that callers have seen, or 0.
+        above_token: u64,
+        /// For the audit log.
+        reason: String,
     },
     /// Answered with [`ConflictPage`], without results. Role operator, for all of `under`.
     Conflicts {

@@ -2,6 +2,7 @@
 
 use super::{Alarm, Balances, Day, Doubts, Missing, OperationRow, PairRow};
 use hapax_core::regions::orders::RegionStatus;
+use hapax_core::regions::{GapStatus, Prefix};
 use serde::{Deserialize, Serialize};
 
 /// The state of the whole cluster, as one node has gathered it.
@@ -50,6 +51,23 @@ pub struct ClusterState {
     /// Why the routes of a region are not known; otherwise absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub regions_error: Option<String>,
+    /// The gaps that still judge claims; absent without any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<GapStatus>,
+    /// For each route under which this region has granted claims, how many had no date; absent without any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub undated: Vec<UndatedRow>,
+}
+
+/// The grants of a route since the nodes started.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UndatedRow {
+    /// The route.
+    pub route: Prefix,
+    /// All of them.
+    pub grants: u64,
+    /// Those without `first_sent`, and without a time in their key or event. After a failover, such claims wait.
+    pub undated: u64,
 }
 
 /// Whether a cluster serves.

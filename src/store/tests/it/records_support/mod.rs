@@ -256,6 +256,7 @@ pub(crate) fn claim(key: u64, nonce: u64, lease_ms: u64) -> Command {
             forgotten_at: None,
             dated: None,
             lacks_id: false,
+            gaps: None,
         }),
     )
 }

@@ -22,7 +22,7 @@ fn told(kind: Kind, facts: &[Fact], stored: &Stored) -> History {
 }
 
 fn with_gap(history: History) -> History {
-    History { gaps: vec![span(5, 100)], ..history }
+    History { gaps: vec![span(5, 100)], accepted_ms: Some(5), ..history }
 }
 
 fn kept(result: &str) -> Stored {
@@ -56,10 +56,13 @@ fn a_token_that_falls_breaks_r2_and_below_a_floor_r1() {
 }
 
 #[test]
-fn a_second_run_needs_a_gap_no_first_sent_and_a_listed_conflict() {
+fn a_second_run_needs_an_accepted_gap_no_first_sent_and_a_listed_conflict() {
     let (twice, conflict) = ([Fact::Ran, Fact::Ran], Stored { losers: vec![None], ..Stored::default() });
     let mut listed = with_gap(told(Kind::Undated, &twice, &conflict));
     assert_eq!(broken(&listed), "");
+    for accepted_ms in [None, Some(50)] {
+        assert_eq!(broken(&History { accepted_ms, ..listed.clone() }), "R4");
+    }
     listed.endings[1].listed.clear();
     assert_eq!(broken(&listed), "R6");
     assert_eq!(broken(&told(Kind::Undated, &twice, &conflict)), "R3");

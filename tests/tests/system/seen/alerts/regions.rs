@@ -10,7 +10,7 @@ use hapax_tests::{Spec, TestCluster, program, until};
 use std::fs;
 use std::time::Duration;
 
-pub(super) const ALERTS: [&str; 9] = [
+pub(super) const ALERTS: [&str; 10] = [
     "HapaxRegionClockSkew",
     "HapaxRegionNoHome",
     "HapaxRegionVoterDown",
@@ -18,6 +18,7 @@ pub(super) const ALERTS: [&str; 9] = [
     "HapaxRegionForced",
     "HapaxRegionTwoHomes",
     "HapaxRegionGapOpen",
+    "HapaxGapOpen",
     "HapaxRegionConflicts",
     "HapaxRegionPoliciesDiffer",
 ];
@@ -107,11 +108,12 @@ mod long {
         prometheus.firing(&ALERTS[1..4]).await?;
         order(us, "failover acme --force").await?;
         order(eu, "failover acme --force").await?;
-        prometheus.firing(&ALERTS[4..7]).await?;
+        prometheus.firing(&ALERTS[4..8]).await?;
+        us.command().succeeds(&crate::gaps::ACCEPTED).await?;
 
         let tokens = [granted(eu, "order-991").await?, granted(us, "order-991").await?];
         regions.restart(true).await?;
-        prometheus.firing(&ALERTS[7..8]).await?;
+        prometheus.firing(&ALERTS[8..9]).await?;
         // Only the home takes it, and only for the run that was not kept.
         let acknowledge = async || {
             let mut said = String::new();
@@ -132,9 +134,9 @@ mod long {
         fs::write(&file, "[policies.default]\nmode = 'observe'\n")?;
         let set = ["policy", "set", &file.display().to_string(), "--replaces", "0", "--weaken"];
         us.command().succeeds(&set).await?;
-        prometheus.firing(&ALERTS[8..]).await?;
+        prometheus.firing(&ALERTS[9..]).await?;
         eu.command().succeeds(&set).await?;
-        prometheus.silent(&ALERTS[8..]).await?;
+        prometheus.silent(&ALERTS[9..]).await?;
         prometheus.finish("regions").await?;
         regions.clusters.into_iter().try_for_each(TestCluster::finish)
     }

@@ -36,6 +36,7 @@ fn an_isolated_home_stops_before_its_successor_starts() {
         let gap = world.in_shard(US, ACME).unwrap().gap.unwrap();
         assert!(gap.end >= last.horizon.after(SKEW_MS) && world.clock(US) >= gap.end);
         assert!(gap.floor >= last.ceiling && world.members[US].table.floor >= gap.floor);
+        assert_eq!(gap.shown_until, gap.end, "rule 30");
 
         world.heal();
         world.until(|world| !world.has_gap(US));

@@ -249,6 +249,7 @@ fn claim(fingerprint: Fingerprint) -> Claim {
         forgotten_at: None,
         dated: None,
         lacks_id: false,
+        gaps: None,
     }
 }
 

@@ -25,6 +25,7 @@ fn of_revision(key: &str, (number, expect): (u64, Option<u64>), reply: Reply) ->
         forgotten_at: None,
         dated: None,
         lacks_id: false,
+        gaps: None,
     };
     Given { claim: Some(claim), ..Given::new(key, reply) }
 }

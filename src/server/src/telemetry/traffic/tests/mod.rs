@@ -140,6 +140,7 @@ impl Answered {
             forgotten_at: None,
             dated: None,
             lacks_id: false,
+            gaps: None,
         };
         Self { claim: Some(claim), ..self }
     }

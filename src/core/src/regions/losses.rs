@@ -1,0 +1,241 @@
+//! The losses of a cluster's own records, and the gaps that operators have closed. The cluster's map keeps them.
+//!
+//! Contract: a leader with an old copy stops more claims, never fewer: a recovered shard and its loss are in one version of the
+//! map, and a closure covers only the gaps that had ended by then. The leader puts what concerns a claim into it, as
+//! [`KnownGaps`], so apply needs no map.
+
+use super::route::Prefix;
+use super::table::{Gap, RouteTable};
+use crate::address::Address;
+use crate::policy::Terms;
+use crate::tagged;
+use crate::time::LogTime;
+use crate::token::Token;
+use bincode::{Decode, Encode};
+use serde::{Deserialize, Serialize};
+
+/// The first command format in which a gap stops undated claims, and can be closed.
+pub const FORMAT: u8 = 5;
+
+/// The losses of a cluster, and what operators have said about them. The encoding is frozen.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct Losses {
+    own: Option<OwnLosses>,
+    /// The loss that an operator has declared. It concerns all shards.
+    declared: Option<Gap>,
+    closures: Vec<Closure>,
+}
+
+/// The restores, recoveries and declared losses. Those of a release without [`Losses`] are before `first`, and count as accepted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+struct OwnLosses {
+    first: LogTime,
+    last: LogTime,
+    /// No record from before this time is missing, if that is known.
+    since: Option<LogTime>,
+}
+
+/// An operator has closed the gaps of one source that end by `until`.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+struct Closure {
+    prefix: Prefix,
+    source: GapSource,
+    until: LogTime,
+    how: Closing,
+}
+
+/// Whose records a gap lacks. The tags are frozen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum GapSource {
+    /// This cluster's: it was restored, recovered or set back.
+    Cluster,
+    /// Those of an earlier home of a route.
+    Region,
+}
+tagged!(GapSource { 1 => Cluster, 2 => Region });
+
+/// How a gap is closed. The tags are frozen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Closing {
+    /// The loss is accepted: undated keys run, and dated ones stay suspect.
+    Accepted,
+    /// All that ran in it has a record again, so no claim is suspect.
+    Imported,
+}
+tagged!(Closing { 1 => Accepted, 2 => Imported });
+
+/// A gap as operators see it. It is the JSON of `hapax status --json` and of `/state.json`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GapStatus {
+    /// Its tenants.
+    pub tenants: Prefix,
+    /// Whose records it lacks.
+    pub source: GapSource,
+    /// No record from before this time is missing, if that is known; ms since 1970.
+    pub since_ms: Option<u64>,
+    /// Its end.
+    pub end_ms: u64,
+    /// Whether it stops undated claims of any of its tenants. Otherwise it is accepted, or only assumed.
+    pub is_open: bool,
+}
+
+/// What a leader knows of the gaps over a claim, beside the shard's table. The encoding is frozen.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct KnownGaps {
+    /// The leader's wall clock: log time may be held far behind it.
+    pub wall: LogTime,
+    /// What the shard itself has lost, unless that was imported.
+    pub lost: Option<Gap>,
+    /// The loss of other regions' records is accepted up to this time.
+    pub accepted_until: LogTime,
+    /// Their records are imported up to this time.
+    pub imported_until: LogTime,
+    /// Tokens below this one may have been granted before a declared loss.
+    pub floor: Token,
+}
+
+impl KnownGaps {
+    /// A gap of the shard's table as it stands after the closures; `None` if it was imported.
+    pub(super) fn of_region(&self, gap: Gap) -> Option<Gap> {
+        let is_accepted = gap.shown_until <= self.accepted_until;
+        (gap.end > self.imported_until).then(|| if is_accepted { gap.only_assumed() } else { gap })
+    }
+
+    /// Whether a record with these terms may still be missing at an address.
+    #[must_use]
+    pub fn may_lack(
+        &self,
+        table: Option<&RouteTable>,
+        address: &Address,
+        terms: Terms,
+        now: LogTime,
+    ) -> bool {
+        let of_table = table.into_iter().flat_map(|table| table.gaps(address));
+        let mut all = of_table.filter_map(|(_, gap)| self.of_region(gap)).chain(self.lost);
+        all.any(|gap| !gap.is_forgotten(terms, now))
+    }
+}
+
+impl Losses {
+    /// Those of a cluster that is restored at `at`, from a backup that has all from before `since`, and had the `earlier` losses.
+    #[must_use]
+    pub fn restored(earlier: Option<&Self>, since: Option<LogTime>, at: LogTime) -> Self {
+        // The backup lacks what its own cluster lacked.
+        let lacking = earlier.and_then(Self::own_gap).map(|gap| gap.since_ms.map(LogTime));
+        let since = lacking.map_or(since, |earlier| earlier.min(since));
+        Self { own: Some(OwnLosses { first: at, last: at, since }), ..Self::default() }
+    }
+
+    /// Notes that a shard is recovered at `at`.
+    pub fn note_recovery(&mut self, at: LogTime) {
+        self.note_loss(at);
+
+        // Its survivor may lack the entry that lifted its tokens above the declared loss.
+        if let Some(declared) = &mut self.declared {
+            declared.floor = declared.floor.next_epoch().unwrap_or(declared.floor);
+        }
+    }
+
+    /// Notes that any shard may lack records from before `at`, with tokens below `floor`.
+    pub fn declare(&mut self, at: LogTime, floor: Token) {
+        self.note_loss(at);
+        let gap = Gap::assumed(at, floor);
+        self.declared = Some(self.declared.map_or(gap, |earlier| earlier.join(gap)));
+    }
+
+    fn note_loss(&mut self, at: LogTime) {
+        let (first, last) = self.own.map_or((at, at), |own| (own.first.min(at), own.last.max(at)));
+        self.own = Some(OwnLosses { first, last, since: None });
+
+        // A clock that was ahead at an earlier loss must not close this one.
+        for closure in self.closures.iter_mut().filter(|it| it.source == GapSource::Cluster) {
+            closure.until = closure.until.min(LogTime(at.0.saturating_sub(1)));
+        }
+    }
+
+    /// The loss that an operator has declared.
+    #[must_use]
+    pub fn declared(&self) -> Option<Gap> {
+        self.declared
+    }
+
+    /// Closes a listed gap for its tenants under a prefix.
+    pub fn close(&mut self, gap: &GapStatus, under: &Prefix, how: Closing) {
+        debug_assert!(gap.tenants.overlaps(under), "a closure is for tenants of its gap");
+        let prefix = if under.contains(&gap.tenants) { gap.tenants.clone() } else { under.clone() };
+        let new = Closure { prefix, source: gap.source, until: LogTime(gap.end_ms), how };
+
+        if !self.closures.iter().any(|old| old.includes(&new)) {
+            self.closures.retain(|old| !new.includes(old));
+            self.closures.push(new);
+        }
+    }
+
+    /// Up to when the gaps of a source are closed at least in this way, for the tenants whose prefix passes `covers`.
+    fn closed_until(&self, source: GapSource, how: Closing, covers: impl Fn(&Prefix) -> bool) -> LogTime {
+        let closures = self.closures.iter().filter(|it| it.source == source && it.how >= how);
+        closures.filter(|it| covers(&it.prefix)).map(|it| it.until).max().unwrap_or_default()
+    }
+
+    /// What concerns a claim on an address, in a shard that has `lost` records.
+    #[must_use]
+    pub fn over(&self, address: &Address, lost: Option<Gap>, wall: LogTime) -> KnownGaps {
+        let until = |source, how| self.closed_until(source, how, |prefix| prefix.covers(address));
+        let lost = lost.and_then(|gap| {
+            let Some(own) = self.own else { return Some(gap) };
+            let end = gap.end.min(own.last);
+            let is_open = end >= own.first && end > until(GapSource::Cluster, Closing::Accepted);
+            (end > until(GapSource::Cluster, Closing::Imported))
+                .then(|| if is_open { gap.shown() } else { gap })
+        });
+
+        KnownGaps {
+            wall,
+            lost,
+            accepted_until: until(GapSource::Region, Closing::Accepted),
+            imported_until: until(GapSource::Region, Closing::Imported),
+            floor: self.declared.map_or(Token::NONE, |gap| gap.floor),
+        }
+    }
+
+    /// The gaps that are not imported for all their tenants: the cluster's own, and those of its table.
+    #[must_use]
+    pub fn gaps(&self, table: Option<&RouteTable>) -> Vec<GapStatus> {
+        let routes = table.into_iter().flat_map(|table| &table.routes).filter(|it| it.merges());
+        let of_routes = routes.filter_map(|it| Some((&it.route.prefix, it.gap?)));
+        let lasting =
+            table.into_iter().flat_map(|table| &table.lasting_gaps).map(|(prefix, gap)| (prefix, *gap));
+        let of_regions =
+            of_routes.chain(lasting).filter_map(|(prefix, gap)| self.status(prefix, GapSource::Region, gap));
+        self.own_gap().into_iter().chain(of_regions).collect()
+    }
+
+    fn own_gap(&self) -> Option<GapStatus> {
+        let own = self.own?;
+        let gap =
+            self.status(&Prefix::ALL, GapSource::Cluster, Gap::assumed(own.last, Token::NONE).shown())?;
+        Some(GapStatus { since_ms: own.since.map(|since| since.0), ..gap })
+    }
+
+    fn status(&self, tenants: &Prefix, source: GapSource, gap: Gap) -> Option<GapStatus> {
+        let until = |how| self.closed_until(source, how, |prefix| prefix.contains(tenants));
+        (gap.end > until(Closing::Imported)).then(|| GapStatus {
+            tenants: tenants.clone(),
+            source,
+            since_ms: None,
+            end_ms: gap.end.0,
+            is_open: gap.shown_until > until(Closing::Accepted),
+        })
+    }
+}
+
+impl Closure {
+    fn includes(&self, other: &Self) -> bool {
+        self.source == other.source
+            && self.prefix.contains(&other.prefix)
+            && self.until >= other.until
+            && self.how >= other.how
+    }
+}
