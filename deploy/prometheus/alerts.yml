@@ -379,11 +379,11 @@ groups:
           runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}/gateway-down.md{{ end }}"
 
       - alert: HapaxGatewayUnprotected
-        expr: sum by (job, outcome) (increase(hapax_gateway_requests_total{outcome=~"unprotected|unmatched"}[10m])) > 0
+        expr: sum by (job, outcome) (increase(hapax_gateway_requests_total{outcome="unprotected"}[10m])) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value | humanize }} requests with a key ran unprotected in ten minutes ({{ $labels.outcome }})"
-          action: "Their retries run again. unmatched: no route of the gateway has their path, see its log. unprotected: the cluster did not answer."
+          summary: "{{ $value | humanize }} requests with a key ran unprotected in ten minutes"
+          action: "Their retries run again. The cluster did not answer, and their route has unavailable = \"pass\"."
           runbook: docs/runbooks/gateway-unprotected.md
           runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}/gateway-unprotected.md{{ end }}"
 

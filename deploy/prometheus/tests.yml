@@ -401,7 +401,7 @@ tests:
   - name: a gateway that protects nothing, or has no cluster, alerts
     interval: 15s
     input_series:
-      - series: 'hapax_gateway_requests_total{job="gateway", instance="a", outcome="unmatched"}'
+      - series: 'hapax_gateway_requests_total{job="gateway", instance="a", outcome="unprotected"}'
         values: "0x20 40x40"
       - series: 'hapax_gateway_requests_total{job="gateway", instance="a", outcome="passed"}'
         values: "0+9x60"
@@ -414,10 +414,10 @@ tests:
       - alertname: HapaxGatewayUnprotected
         eval_time: 8m
         exp_alerts:
-          - exp_labels: {severity: ticket, job: gateway, outcome: unmatched}
+          - exp_labels: {severity: ticket, job: gateway, outcome: unprotected}
             exp_annotations:
-              summary: "40 requests with a key ran unprotected in ten minutes (unmatched)"
-              action: "Their retries run again. unmatched: no route of the gateway has their path, see its log. unprotected: the cluster did not answer."
+              summary: "40 requests with a key ran unprotected in ten minutes"
+              action: "Their retries run again. The cluster did not answer, and their route has unavailable = \"pass\"."
               runbook: docs/runbooks/gateway-unprotected.md
               runbook_url: https://docs.example.com/gateway-unprotected.md
       - alertname: HapaxGatewayWithoutCluster

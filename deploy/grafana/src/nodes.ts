@@ -141,7 +141,7 @@ const processes = [
 const gateways = [
   graph({
     title: "Requests by outcome",
-    description: "All gateways of this Prometheus. With unprotected and unmatched, a retry runs again.",
+    description: "All gateways of this Prometheus. With unprotected, a retry runs again.",
     unit: "cps",
     empty: "no gateway is scraped",
     queries: [[perSecond("hapax_gateway_requests_total", "outcome"), "{{outcome}}"]],
