@@ -138,7 +138,7 @@ fn reply(page: &mut Page, reply: &Reply) {
             );
             page.row("ended at", utc(it.completed_at.0));
         }
-        Reply::TooOld => page.title("too old: first sent longer ago than keys are remembered, or before a restore or recovery"),
+        Reply::TooOld => page.title("too old: first sent longer ago than keys are remembered"),
         Reply::Renewed(it) => {
             page.title("renewed");
             page.row("lease left", span(it.lease_left_ms));

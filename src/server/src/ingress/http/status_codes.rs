@@ -58,7 +58,7 @@ pub(super) const KINDS: [Kind; 25] = [
     kind(
         "too_old",
         "it was first sent too long ago",
-        "first_sent_ms is longer ago than keys are remembered, or before a restore or recovery. Do not run it again.",
+        "first_sent_ms is longer ago than keys are remembered. Do not run it again.",
     ),
     kind(
         "superseded",
