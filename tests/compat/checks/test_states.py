@@ -82,6 +82,7 @@ class States(unittest.TestCase):
             serving(TODAY.program, directory, env) as cluster,
         ):
             self.assertEqual(cluster.ask("cluster", "show")["shards"], 4)
+            stored.close_gap(cluster)
             self.assert_is_whole(cluster, is_restored=True)
 
     def test_a_lag_of_log_time_outlasts_a_reboot(self) -> None:

@@ -89,6 +89,7 @@ class Stored(unittest.TestCase):
             stored.restored(TODAY.program, data / f"backup-{engine}.tar.xz", engine, env) as directory,
             serving(TODAY.program, directory, env) as cluster,
         ):
+            stored.close_gap(cluster)
             self.assert_answers(cluster, data / f"backup-{engine}.json", is_restored=True)
             if engine == "fjall":
                 self.assert_replays_awkward_requests(cluster, data)
@@ -176,6 +177,9 @@ class Stored(unittest.TestCase):
         end_ms = answers["open: route"]["gap_end_ms"]
         self.assertGreater(end_ms, stored_end_ms + 60_000)
         expected["open: route"]["gap_end_ms"] = expected["open: claim doubted"]["since_ms"] = end_ms
+
+        # A restore opens a gap, so a request from before it that has no record is in doubt.
+        expected |= {name: "in_doubt" for name, it in expected.items() if name.startswith("restored") and it == "too_old"}
         self.assertEqual(list(stored.differences(expected, answers)), [])
         return lines
 

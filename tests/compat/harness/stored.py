@@ -65,6 +65,11 @@ def restored_from(program: Path, backup: Path, engine: str, env: Mapping[str, st
         yield directory
 
 
+def close_gap(cluster: Cluster) -> None:
+    """The last step of a restore. Nothing ran after the backups of the fixtures."""
+    run(cluster.program, "gap", "close", "--imported", "--reason", "nothing was lost", env=cluster.env)
+
+
 def lasting(answer: Json) -> Json:
     return {name: value for name, value in answer.items() if name not in TRANSIENT_MEMBERS}
 
