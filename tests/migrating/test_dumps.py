@@ -66,7 +66,7 @@ class Dumps:
 
     def setUp(self):
         self.program = Path(os.environ["MIGRATING_PROGRAM"])
-        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="hapax-dumps-")))
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="hapax-dumps-", dir="/var/tmp")))
         cluster.write_configs(self.directory / "nodes", 1)
         self.cluster = self.enterContext(cluster.serving(self.program, self.directory / "nodes"))
         self.env = self.make_tables()

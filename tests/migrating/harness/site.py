@@ -41,7 +41,7 @@ class Response:
 class Site:
     def __init__(self, stack: ExitStack, program: Path, keys: shop.Keys, env: Mapping[str, str]) -> None:
         self._program, self._gateway = program, ExitStack()
-        self.directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="hapax-migrating-")))
+        self.directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="hapax-migrating-", dir="/var/tmp")))
         cluster.write_configs(self.directory / "nodes", 1)
         self.cluster = stack.enter_context(cluster.serving(program, self.directory / "nodes"))
         self.shop = shop.Shop(keys)

@@ -93,7 +93,7 @@ mod slow {
         for i in [0, 1] {
             until("a node to wait for the third", WITHIN, async || {
                 match hapax_tests::http::get_over(cluster.tls(), &cluster.http_addr(i), "/readyz").await {
-                    Ok((503, text)) if text.contains("waiting for node-3") => Ok(()),
+                    Ok((503, text)) if text.contains("asked node-3") => Ok(()),
                     other => Err(format!("{other:?}")),
                 }
             })
