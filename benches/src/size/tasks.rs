@@ -124,6 +124,7 @@ pub(super) async fn restore(session: &mut Session<'_>, backup: &Path) -> Result<
         .await?;
     let seconds = began.elapsed().as_secs_f64();
     nodes.launch_all()?;
+    nodes.init().await?;
     ready(nodes).await?;
     let ready = began.elapsed().as_secs_f64();
     let line = format!("{seconds:.1} s into one node, which is ready after {ready:.1} s");
