@@ -518,8 +518,9 @@ impl Run<'_> {
             // A reset would forget the revisions as well.
             Reply::Spent(_) if self.args.revision.number().is_some() => None,
             Reply::InDoubt(it) => {
-                let text = "an earlier run failed, was interrupted, crashed or lost its lease. After a failover it may instead \
-                            have run in the other region, and the doubt ends when that returns. Otherwise find out what it did, then";
+                let text = "an earlier run failed, was interrupted, crashed or lost its lease. After a restore or a failover its \
+                            record may instead have been lost, and the doubt ends when that returns or is imported. Otherwise find \
+                            out what it did, then";
                 Some(format!("{text}\n{}", self.to_resolve(it.token, Some(it.since))))
             }
             Reply::Mismatch(_) => {

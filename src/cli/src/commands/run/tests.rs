@@ -207,6 +207,7 @@ fn the_arguments_and_the_input_are_the_fingerprint() {
             lease: None,
             wait: None,
             value: None,
+            rejected: Vec::new(),
             retry_on_failure: false,
             kill_after: Duration::from_secs(1),
             stdin: false,
