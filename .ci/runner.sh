@@ -166,7 +166,8 @@ main() {
         [ -z "${!name:-}" ] || again=1
     done
 
-    CI_WORK=$(mktemp -d -t ci.XXXX)
+    # A node refuses a directory in memory, which /tmp often is.
+    CI_WORK=$(mktemp -d -p "${TMPDIR:-/var/tmp}" ci.XXXX)
     export CI_WORK
     chmod 711 "$CI_WORK"
     mkdir -p "$CI_DIR/logs"

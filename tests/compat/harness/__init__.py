@@ -1,9 +1,14 @@
 """Runs any release of `hapax` from outside. Only the standard library of Python 3.11 is needed."""
 
+import os
+import tempfile
 from pathlib import Path
 from typing import Any
 
 Json = Any
+
+# A node refuses a directory in memory, which /tmp often is.
+tempfile.tempdir = os.environ.get("TMPDIR", "/var/tmp")
 
 COMPAT = Path(__file__).resolve().parents[1]
 REPOSITORY = COMPAT.parents[1]

@@ -50,7 +50,9 @@ def linked(program: Path, directory: Path, env: Mapping[str, str]) -> Iterator[R
 
 
 def route(cluster: Cluster) -> Json:
-    return cluster.ask("region", "status")["routes"][0]
+    status = cluster.ask("region", "status")
+    assert status.get("routes"), status
+    return status["routes"][0]
 
 
 def claim(cluster: Cluster, key: str, *more: str) -> Json:
