@@ -59,7 +59,7 @@ async fn keys_in_a_header(cluster: &TestCluster) -> Result<()> {
         (&hashed, "q3", "{}", "replayed", 201),
         ("m-1", "q4", "{}", "replayed", 404),
         ("m-1", "q5", "{}", "in_doubt", 409),
-        ("m-1", "q6", "{}", "granted", 0),
+        ("m-1", "q6", "{}", "replayed", 401),
         ("m-1", "q7", "{}", "granted", 0),
     ] {
         let headers = [["Idempotency-Key", key], ["Content-Type", "application/json"]];
@@ -145,7 +145,7 @@ async fn mistakes(cluster: &TestCluster) -> Result<()> {
         ("--http|POST https://a/|--gateway|g.toml|--strict", 2, "cannot be used with"),
         ("--operation|pay|--caller|m", 2, "--http"),
     ] {
-        let line = format!("import|-|--dry-run|--key|k|{options}");
+        let line = format!("import|-|--dry-run|--state|success|--key|k|{options}");
         let ran =
             cluster.command().run_with(CHARGES.as_bytes(), &line.split('|').collect::<Vec<_>>()).await?;
         ensure!(ran.status == status && ran.stderr.contains(part), "{options}: {ran:?}");

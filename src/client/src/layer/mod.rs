@@ -298,7 +298,7 @@ impl<C> IdempotencyLayer<C> {
     ///
     /// Give each endpoint an operation of its own: an id that arrives at a second path gets 422. Adding the layer to a service
     /// panics unless it also has [`secret`](Self::secret), [`verify`](Self::verify) or
-    /// [`verified_by_proxy`](Self::verified_by_proxy).
+    /// [`verified_by_proxy`](Self::verified_by_proxy). axum does that when it gets its state or its first connection.
     pub fn webhook(mut self, sender: Webhook, on_failure: OnFailure) -> Self {
         self.settings.route.webhook = Some((sender, on_failure));
         self
