@@ -311,5 +311,12 @@ async fn other_keys(shop: &Shop) -> Result<()> {
             .await?;
         shop.expect((&format!("POST /by/{path}"), &key("j1"), r#"{"id":1}"#), 201, runs).await?;
     }
+
+    // Nor does another method, or a route that looks elsewhere first.
+    for runs in [true, false] {
+        shop.expect(("PUT /by/header", "x-request-id: r2\r\n", ""), 201, runs).await?;
+        shop.expect(("POST /by/header", &key("h1"), ""), 201, runs).await?;
+        shop.expect(("POST /by/json:id", &key("j2"), "{}"), 201, runs).await?;
+    }
     shop.expect(("POST /by/json%3Aid", "", "{}"), 400, false).await.map(drop)
 }

@@ -123,8 +123,22 @@ impl Route {
 
     /// The key of a request; `None` if it has none and needs none.
     pub(crate) fn key(&self, request: &Parts, body: &[u8], limit: usize) -> Result<Option<Key>, Problem> {
+        if !self.key_required {
+            return self.optional_key(request, body, limit);
+        }
+        self.key_from().find(request, body, limit)?.ok_or_else(|| self.key_is_missing()).map(Some)
+    }
+
+    /// The key of a request that needs none. A client that sends `Idempotency-Key` expects protection, wherever the route looks
+    /// first.
+    pub(crate) fn optional_key(
+        &self,
+        request: &Parts,
+        body: &[u8],
+        limit: usize,
+    ) -> Result<Option<Key>, Problem> {
         match self.key_from().find(request, body, limit)? {
-            None if self.key_required => Err(self.key_is_missing()),
+            None => KeyFrom::default().find(request, body, limit),
             key => Ok(key),
         }
     }

@@ -227,7 +227,7 @@ impl Shared {
         let Settings { route, request_bytes, .. } = &self.settings;
         match protection {
             Protection::Full => route.key(parts, body, *request_bytes),
-            Protection::WithKey => route.key_from().find(parts, body, *request_bytes),
+            Protection::WithKey => route.optional_key(parts, body, *request_bytes),
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Contract: the first route that matches any spelling of the request applies, with these exceptions.
 //! - An exemption applies only if every spelling matches it.
-//! - A webhook's secret guards its path for all methods that no route has.
+//! - At its path, a route also takes the methods that no route has, if it has a secret or they bring its own key header.
 //! - A request needs a key if it would need one as sent, or under any of its methods: an override must not lift that.
 //! - Version 0.1 matched only the request as sent, and may have given it to a later route with another operation. A key
 //!   that is in use there stays there, or its retry would run again.
@@ -16,8 +16,8 @@ use super::proxy::Proxy;
 use super::route_config::{KeyRule, RouteConfig, Unavailable};
 use super::route_match::Target;
 use anyhow::anyhow;
-use axum::http::Method;
 use axum::http::request::Parts;
+use axum::http::{HeaderName, Method};
 use hapax_client::Client;
 use hapax_client::http_rules::DEFAULT_OPERATION;
 use hapax_client::layer::{Idempotency, IdempotencyLayer, NoCaller, Problem, method_overrides};
@@ -54,6 +54,8 @@ struct Route {
     key: KeyRule,
     unavailable: Unavailable,
     has_secret: bool,
+    /// The header of its key, if that is not `Idempotency-Key`.
+    own_key_header: Option<HeaderName>,
     service: Idempotency<Proxy>,
     /// The same, for a request that another route requires a key of.
     requiring_key: Idempotency<Proxy>,
@@ -86,6 +88,7 @@ impl Routes {
                 key: route.key,
                 unavailable: route.unavailable,
                 has_secret: route.secret.is_some(),
+                own_key_header: route.rules().ok().and_then(|it| it.key_header()).filter(|it| *it != KEY),
                 service: protect(layer.clone(), route, config)?.layer(proxy.clone()),
                 requiring_key: protect(layer, &requiring_key, config)?.layer(proxy.clone()),
             })
@@ -119,8 +122,13 @@ impl Routes {
             Some(first) => return self.protect(first, request, &methods, &path).await.map(Choice::Protect),
             None => {}
         }
-        if let Some(webhook) = self.listed.iter().find(|it| it.has_secret && it.target.matches_path(&path)) {
-            return Ok(Choice::Protect(&webhook.service));
+        let has_own_key = |route: &Route| {
+            let is_sent = route.own_key_header.as_ref().is_some_and(|it| request.headers.contains_key(it));
+            is_sent && !is_safe && route.key != KeyRule::Ignored
+        };
+        let is_its_own = |it: &&Route| (it.has_secret || has_own_key(it)) && it.target.matches_path(&path);
+        if let Some(route) = self.listed.iter().find(is_its_own) {
+            return Ok(Choice::Protect(&route.service));
         }
 
         // A client that sends a key expects protection, whatever the routes say.
