@@ -73,7 +73,7 @@ async fn keys_in_a_header(cluster: &TestCluster) -> Result<()> {
 }
 
 async fn keys_from_other_places(cluster: &TestCluster) -> Result<()> {
-    let rows = "id;k;req;code\no%3A1;\"\"\"f\"\"\";{\"part\":2};204\no2;g;{\"part\":1};404\n";
+    let rows = "id;k;req;code\no%3A1;\"\"\"f\"\"\";{\"part\":2};204\no2;g;{\"part\":1};307\n";
     let common =
         "--http|POST https://shop.example/orders/{id}/pay?v=1|--one-caller|--request|req|--status|code";
     let call = |operation: &str, id: &str| {
