@@ -48,7 +48,10 @@ impl Customer<'_> {
             }
             2 => {
                 let first = self.insist().await?;
-                self.try_another_order().await?;
+                // A claim whose grant was lost may be in doubt until it is given up, which frees its key.
+                if matches!(first, Ended::Receipt(_)) {
+                    self.try_another_order().await?;
+                }
                 vec![first, self.insist().await?]
             }
             _ => vec![self.insist().await?, self.insist().await?, self.insist().await?],
@@ -101,7 +104,7 @@ impl Customer<'_> {
         }
     }
 
-    /// The same key for something else is refused, whatever became of the order.
+    /// The same key for something else is refused.
     async fn try_another_order(&self) -> Result<()> {
         let begun = Instant::now();
         loop {
