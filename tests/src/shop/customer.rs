@@ -48,10 +48,7 @@ impl Customer<'_> {
             }
             2 => {
                 let first = self.insist().await?;
-                // A claim whose grant was lost may be in doubt until it is given up, which frees its key.
-                if matches!(first, Ended::Receipt(_)) {
-                    self.try_another_order().await?;
-                }
+                self.try_another_order().await?;
                 vec![first, self.insist().await?]
             }
             _ => vec![self.insist().await?, self.insist().await?, self.insist().await?],
@@ -104,7 +101,7 @@ impl Customer<'_> {
         }
     }
 
-    /// The same key for something else is refused.
+    /// The same key for something else is refused, whatever became of the order.
     async fn try_another_order(&self) -> Result<()> {
         let begun = Instant::now();
         loop {
