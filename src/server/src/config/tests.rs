@@ -140,13 +140,13 @@ fn each_variable_is_named_after_its_field() {
 fn a_rule_inherits_what_it_leaves_out_from_the_default_policy() {
     const YEAR_MS: u64 = 365 * 24 * 3600 * 1000;
     let text = format!(
-        "{FILE}\n[policies.default]\nmemory_ms = {YEAR_MS}\nmax_inflight = 100\nmode = \"observe\"\n"
+        "{FILE}\n[policies.default]\nmemory_ms = {YEAR_MS}\nmax_inflight = 100\nname_fields = false\n"
     );
     let config = load_text(&text, &[("HAPAX_POLICIES_DEFAULT_LEASE_MS", "45000")], vec![]).unwrap();
     let rule = &config.policies.rules[0].policy;
     assert_eq!(rule.on_lapse, hapax_core::OnLapse::AlwaysInDoubt, "its own");
     assert_eq!((rule.memory_ms, rule.max_inflight), (YEAR_MS, Some(100)));
-    assert_eq!((rule.mode, rule.lease_ms), (hapax_core::policy::Mode::Observe, 45_000));
+    assert_eq!((rule.name_fields, rule.lease_ms), (false, 45_000));
     assert_eq!(
         rule.retention_success_ms,
         24 * 3600 * 1000,
@@ -321,12 +321,10 @@ fn each_rule_that_inherits_less_protection_is_named() {
             with_warnings(&format!("{FILE}{rules}[policies.default]\n{default}"), environment);
         warnings.iter().map(|warning| warning.split(" from ").next().unwrap().to_owned()).collect()
     };
-    let expected = |mode| {
-        ["policies.rules[0] (acme:payments.charge)", "policies.rules[2] (shop:*)"]
-            .map(|rule| format!("{rule} inherits mode = \"{mode}\""))
-    };
-    assert_eq!(heads("mode = 'observe'", &[]), expected("observe"));
-    assert_eq!(heads("", &[("HAPAX_POLICIES_DEFAULT_MODE", "off")]), expected("off"));
+    for mode in ["observe", "off"] {
+        let loaded = load_text(&format!("{FILE}{rules}"), &[("HAPAX_POLICIES_DEFAULT_MODE", mode)], vec![]);
+        assert_eq!(fields(loaded), ["policies.rules[0].mode", "policies.rules[2].mode"]);
+    }
     assert_eq!(heads("on_lapse = 'always_takeover'", &[]).len(), 2);
     assert_eq!(heads("fingerprint = 'optional'\nmemory_ms = '1h'", &[]).len(), 6);
     assert_eq!(heads("mode = 'enforce'\nmemory_ms = '365d'\nlease_ms = 5000", &[]), [""; 0]);
