@@ -382,5 +382,7 @@ fn address(key: &str) -> Option<Address> {
 }
 
 fn claim_of(address: &Address) -> ClaimRequest {
-    ClaimRequest::new(address.clone()).manual_mark().fingerprint(hapax_client::fingerprint::bytes(b"the request"))
+    ClaimRequest::new(address.clone())
+        .manual_mark()
+        .fingerprint(hapax_client::fingerprint::bytes(b"the request"))
 }

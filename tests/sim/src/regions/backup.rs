@@ -8,9 +8,9 @@ use hapax_core::LogTime;
 use hapax_core::split::Slice;
 use hapax_raft::backup::export::Export;
 use hapax_raft::node::Node;
+use hapax_server::backup::Origin;
 use hapax_server::backup::{Backup, Manifest};
 use hapax_server::config::Config;
-use hapax_server::backup::Origin;
 use hapax_server::node::{Restore, RestoreProgress};
 use hapax_wire::ClusterId;
 use hapax_wire::client::admin::AdminReply;
@@ -61,7 +61,13 @@ impl Exports {
         }
 
         let map = Map { cluster: ClusterId([0xff; 16]), ..map.clone() };
-        let manifest = backup.finish(Origin { map: &map, founding: None, client_addrs: Vec::new() }, 0, files, Vec::new(), Default::default())?;
+        let manifest = backup.finish(
+            Origin { map: &map, founding: None, client_addrs: Vec::new() },
+            0,
+            files,
+            Vec::new(),
+            Default::default(),
+        )?;
         Ok(Taken { dir, manifest, map })
     }
 }

@@ -282,8 +282,10 @@ impl Caller {
             value: None,
             revision: order.revision.and_then(|number| Revision::new(number, None).ok()),
             mark: self.random.permille(400),
-resumable: true, dated: None, is_lasting: false,
-};
+            resumable: true,
+            dated: None,
+            is_lasting: false,
+        };
         match self.call(order, Ask::Claim(ask)).await {
             Some((Reply::Granted(granted), span, _)) => self.hold(order, &granted, span).await,
             Some((Reply::Replayed(replayed), span, is_stale)) => {

@@ -61,7 +61,8 @@ pub fn run(seed: u64, setup: Setup) -> Verdict {
     let (site, watch) = (Site::build(&plan, &shop), Watch::new(&plan));
     let verdict = Verdict { seed, ..Verdict::default() };
     let splits = Splits::new(&plan);
-    let mut run = Run { plan, shop, site, watch, splits, settled: Arc::default(), accepted_ms: None, verdict };
+    let mut run =
+        Run { plan, shop, site, watch, splits, settled: Arc::default(), accepted_ms: None, verdict };
     match run.phases() {
         Ok(history) => run.sum_up(&history),
         Err(error) => {
