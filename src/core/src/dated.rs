@@ -12,3 +12,10 @@ pub enum Dated {
     Queued(LogTime),
 }
 tagged!(Dated { 1 => Created(LogTime), 2 => Queued(LogTime) });
+
+impl Dated {
+    /// The timestamp of a broker, if it is one.
+    pub(crate) fn queued(self) -> Option<LogTime> {
+        if let Self::Queued(time) = self { Some(time) } else { None }
+    }
+}

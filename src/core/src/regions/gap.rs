@@ -118,7 +118,7 @@ impl<'a> Candidate<'a> {
 
         let new_times = gap.end.after(CREATOR_AHEAD_MAX_MS)..=latest.after(CLOCK_TOLERANCE_MS);
         let created = || creation_times(self.claim, self.address);
-        if created().chain(queued_at(self.claim)).any(|time| time < gap.end) {
+        if created().chain(self.claim.dated.and_then(Dated::queued)).any(|time| time < gap.end) {
             Finding::Suspect
         } else if created().any(|time| new_times.contains(&time)) {
             Finding::New
@@ -144,11 +144,6 @@ fn creation_times(claim: &Claim, address: &Address) -> impl Iterator<Item = LogT
     of_event.into_iter().chain(key_time(address.key()).filter(|_| claim.revision.is_none()))
 }
 
-/// The timestamp that a broker has given to its message.
-pub(crate) fn queued_at(claim: &Claim) -> Option<LogTime> {
-    if let Some(Dated::Queued(time)) = claim.dated { Some(time) } else { None }
-}
-
 /// Whether nothing in a claim could show it to be new after a loss.
 #[must_use]
 pub fn is_undated(claim: &Claim, address: &Address) -> bool {
@@ -157,7 +152,7 @@ pub fn is_undated(claim: &Claim, address: &Address) -> bool {
 
 /// Whether a claim's message was queued so long ago that its record may have been forgotten.
 pub(crate) fn is_queued_before_memory(claim: &Claim, now: LogTime) -> bool {
-    queued_at(claim).is_some_and(|queued| too_old_at(claim, queued).has_passed_at(now))
+    claim.dated.and_then(Dated::queued).is_some_and(|queued| too_old_at(claim, queued).has_passed_at(now))
 }
 
 impl Gap {

@@ -321,7 +321,7 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         _ => (claim.fields.clone(), None),
     };
     let plausible = |sent| if sent <= now.after(LAG_MAX_MS) { sent } else { now.after(AHEAD_MAX_MS) };
-    let queued = crate::regions::gap::queued_at(claim).filter(|_| scene.format >= 5);
+    let queued = claim.dated.and_then(crate::Dated::queued).filter(|_| scene.format >= 5);
     let first_sent = claim.first_sent.filter(|_| scene.format >= 4).max(queued).map(plausible);
     let record = Record {
         fingerprint: claim.fingerprint,
