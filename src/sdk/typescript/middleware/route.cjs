@@ -8,7 +8,7 @@ const { demand, refuseUnknown } = require("../options.cjs");
 
 /**
  * @typedef {object} Route
- * @property {true} [strict] Does nothing: a key is always released only on proof that nothing happened.
+ * @property {boolean} [strict] Only `true`, which does nothing: a key is always released only on proof that nothing happened.
  * @property {boolean} [required] Whether a request without a key is refused; true. Otherwise it runs unprotected.
  * @property {"stripe" | "github" | "shopify" | "standard" | "svix" | "twilio" | "adyen"} [webhook]
  *   The sender. Needs its own `operation`, and one of `secret`, `verify` and `verified_by_proxy`.

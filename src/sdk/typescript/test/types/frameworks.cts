@@ -29,8 +29,8 @@ forExpress.idempotency({
   },
 });
 forExpress.idempotency({ caller: "one", webhook: "stripe", operation: "hooks", secret: process.env.SECRET });
-// @ts-expect-error There is no other mode.
-forExpress.idempotency({ caller: "one", strict: false });
+const common = { strict: true }; // TypeScript widens it to a boolean.
+forExpress.idempotency({ caller: "one", ...common });
 // @ts-expect-error The caller is required.
 forExpress.idempotency({});
 // @ts-expect-error It is an id.

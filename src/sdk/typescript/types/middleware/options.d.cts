@@ -108,9 +108,9 @@ export function settingsOf(options: Options<any>): {
     route: {
         key_from: string | string[] | undefined;
         /**
-         * Does nothing: a key is always released only on proof that nothing happened.
+         * Only `true`, which does nothing: a key is always released only on proof that nothing happened.
          */
-        strict?: true | undefined;
+        strict?: boolean | undefined;
         /**
          * Whether a request without a key is refused; true. Otherwise it runs unprotected.
          */

@@ -1,8 +1,8 @@
 export type Route = {
     /**
-     * Does nothing: a key is always released only on proof that nothing happened.
+     * Only `true`, which does nothing: a key is always released only on proof that nothing happened.
      */
-    strict?: true | undefined;
+    strict?: boolean | undefined;
     /**
      * Whether a request without a key is refused; true. Otherwise it runs unprotected.
      */
