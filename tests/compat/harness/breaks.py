@@ -4,7 +4,11 @@ A name stands for every line that begins with it."""
 
 #: Flags and environment variables, as `hapax COMMAND --FLAG`.
 FLAGS: set[str] = set()
-METRICS: set[str] = set()
+METRICS = {
+    "hapax_gateway_status_releases_total",
+    "hapax_middleware_status_releases_total",
+    "hapax_gateway_requests_total outcome=unmatched",
+}
 #: Members of JSON answers, as in `names/members.txt`.
 MEMBERS = {
     # An import leaves out no old row, and so has no warning.
