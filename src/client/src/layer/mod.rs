@@ -450,7 +450,8 @@ impl Settings {
         );
         assert!(
             self.recovery.is_none() || self.operation.as_str() != DEFAULT_OPERATION,
-            "`recover` would judge every route: put it on one route, with an operation of its own"
+            "`recover` would judge every route: put it on one route, with an operation of its own. \
+             A new operation has new keys, so change it only once the route's retries have ended and its doubts are resolved"
         );
 
         if let Some(secret) = &self.secret {

@@ -16,7 +16,8 @@ import (
 // Gin tells a middleware neither its engine nor the handlers of other routes, so this file reads them from unexported fields.
 
 var errRecoverScope = errors.New("hapaxgin: Recover must be on one route with an Operation of its own: " +
-	"pass its middleware to that route alone, and not to Use")
+	"pass its middleware to that route alone, and not to Use. " +
+	"A new operation has new keys, so change it only once the route's retries have ended and its doubts are resolved")
 
 var safeMethods = []string{http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace}
 

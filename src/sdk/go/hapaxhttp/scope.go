@@ -13,7 +13,8 @@ import (
 // So a middleware with Recover is refused wherever it would reach a second route.
 
 var errRecoverScope = errors.New("the option Recover must be on one route with an Operation of its own: " +
-	"wrap that route's handler in its own middleware, and exempt the route from any other")
+	"wrap that route's handler in its own middleware, and exempt the route from any other. " +
+	"A new operation has new keys, so change it only once the route's retries have ended and its doubts are resolved")
 
 // routerMethod matches the names of the methods of well-known routers.
 var routerMethod = regexp.MustCompile(`^(net/http\.\(\*ServeMux\)|github\.com/` +

@@ -9,8 +9,10 @@ const { demand } = require("../options.cjs");
 
 /** @typedef {{ operation?: string, recover?: unknown }} Use */
 
+const NEW_KEYS = "A new operation has new keys, so change it only once the route's retries have ended and its doubts are resolved";
+
 /** @param {boolean} isOnOneRoute @returns {void} */
-const demandOneRoute = (isOnOneRoute) => demand(isOnOneRoute, "recover", "set on one route, with an operation of its own");
+const demandOneRoute = (isOnOneRoute) => demand(isOnOneRoute, "recover", `set on one route, with an operation of its own. ${NEW_KEYS}`);
 
 class Operations {
   /** The first route of each. @type {Map<string, { route: unknown, name: string, recovers: boolean }>} */
@@ -21,7 +23,7 @@ class Operations {
     const first = this.#firstUses.get(operation) ?? { route, name, recovers: Boolean(recover) };
     this.#firstUses.set(operation, first);
     if (first.route === route || !(recover || first.recovers)) return;
-    throw new TypeError(`${name} and ${first.name} share the operation ${operation}: recover needs one route with an operation of its own`);
+    throw new TypeError(`${name} and ${first.name} share the operation ${operation}: recover needs one route with an operation of its own. ${NEW_KEYS}`);
   }
 }
 

@@ -5,6 +5,7 @@ methods, which change nothing elsewhere."""
 
 import asyncio
 import functools
+import sys
 import weakref
 from collections.abc import Callable
 from typing import Any, NamedTuple
@@ -68,7 +69,9 @@ def _report(followers: list[_Follower], has_committed: bool) -> None:
 
 def _call(writes: Writes, report: Callable[[], None]) -> None:
     """After the work, a report ends its claim. That must not block the event loop of an `AsyncSession`."""
-    if not writes.is_working and getattr(concurrency, "in_greenlet", bool)():
+    # Without that optional package there is no such session, and SQLAlchemy raises at the question.
+    has_greenlet = sys.modules.get("greenlet") is not None
+    if not writes.is_working and has_greenlet and getattr(concurrency, "in_greenlet", bool)():
         concurrency.await_only(asyncio.wrap_future(spawn(report)))
     else:
         report()

@@ -3,7 +3,11 @@
 import asyncio
 import contextlib
 import contextvars
+import os
 import sqlite3
+import subprocess
+import sys
+from pathlib import Path
 
 import ledger
 import pytest
@@ -108,3 +112,28 @@ def test_an_asynchronous_session(engine, states, end, cents, state):
 
     asyncio.run(scenario())
     assert (total(engine), states()) == (cents, [state])
+
+
+WITHOUT_GREENLET = """
+import sys, uuid
+sys.modules["greenlet"] = None
+import hapax, sqlalchemy
+
+key = str(uuid.uuid4())
+with sqlalchemy.create_engine("sqlite://").connect() as connection:
+    @hapax.idempotent("credit", key=lambda cents: key, wait_ms=0)
+    def credit(cents):
+        connection.exec_driver_sql("CREATE TABLE credits AS SELECT 1")
+        print("credited")
+        return cents
+
+    credit(5)
+    connection.commit()
+    print(credit(5))
+"""
+
+
+def test_a_commit_is_recorded_without_the_optional_package_greenlet():
+    ran = subprocess.run([sys.executable, "-c", WITHOUT_GREENLET], capture_output=True, text=True, timeout=60, check=False,
+                         env={**os.environ, "PYTHONPATH": str(Path(hapax.__file__).parents[1])})
+    assert ran.stdout == "credited\n5\n", ran.stderr

@@ -31,7 +31,8 @@ final class Routes {
     private static final Pattern GRPC = Pattern.compile("application/grpc([+;].*)?", Pattern.CASE_INSENSITIVE);
 
     private static final PathPattern ALL_PATHS = new PathPattern("/{*rest}");
-    private static final String RECOVER_REMEDY = "set it on one route, and give that an operation of its own";
+    private static final String RECOVER_REMEDY = "set it on one route, and give that an operation of its own. "
+            + "A new operation has new keys, so change it only once the route's retries have ended and its doubts are resolved";
 
     /** {@code route} is null for an exemption. */
     record Entry(PathPattern path, Route route) {}
