@@ -28,6 +28,8 @@ REFUSED_FILES = {
 WEAKER = ("--weaken",)
 #: The cases of the services whose result under a new key differs from the stored one.
 RESULTS = {"python-result-forms"}
+#: The cases whose key ends like a missing id. A new one is refused, and a stored one replays.
+MISSING_IDS = {"typescript-null", "typescript-undefined"}
 #: The steps of the upgrade in the release's programs and configuration files: a text, and its replacement.
 EDITS = {
     # Only `hapax init` founds a cluster.
