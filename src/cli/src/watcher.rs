@@ -38,6 +38,11 @@ impl Watcher {
             tracing::warn!(%error, "the watcher of the command has ended");
         }
     }
+
+    /// Kills the groups that the command has made, as the watcher would.
+    pub(crate) fn kill_other_groups(&self) {
+        groups_with_variable(self.0.id()).into_iter().for_each(kill);
+    }
 }
 
 impl Drop for Watcher {
@@ -49,19 +54,20 @@ impl Drop for Watcher {
 /// The life of a watcher.
 pub(crate) fn run() -> Exit {
     let named = io::read_to_string(io::stdin()).ok().and_then(|text| Pid::from_raw(text.parse().ok()?));
-    let kill = |group| {
-        let _ended_before = kill_process_group(group, Signal::KILL);
-    };
     named.into_iter().for_each(kill);
 
     // `hapax run` may have died before it named the group, and programs such as `timeout` make groups of their own.
-    groups_with_variable().into_iter().for_each(kill);
+    groups_with_variable(std::process::id()).into_iter().for_each(kill);
     Exit::Ok
 }
 
-/// The groups of the processes that have this watcher's variable. A daemon has left the session, and is left alone.
-fn groups_with_variable() -> Vec<Pid> {
-    let own = format!("{VARIABLE}={}", std::process::id());
+fn kill(group: Pid) {
+    let _ended_before = kill_process_group(group, Signal::KILL);
+}
+
+/// The groups of the processes that have a watcher's variable. A daemon has left the session, and is left alone.
+fn groups_with_variable(watcher: u32) -> Vec<Pid> {
+    let own = format!("{VARIABLE}={watcher}");
     let session = getsid(None).ok();
     let group = |entry: std::fs::DirEntry| {
         let process = Pid::from_raw(entry.file_name().to_str()?.parse().ok()?)?;

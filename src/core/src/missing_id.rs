@@ -10,7 +10,8 @@ const WORDS: [&str; 4] = ["undefined", "null", "None", "NaN"];
 /// These are too long or too odd to be part of anything else.
 const TEXTS: [&str; 4] = ["[object Object]", "<nil>", "<no value>", "00000000-0000-0000-0000-000000000000"];
 /// No alphabet of base64 has these between its digits.
-const SEPARATORS: [char; 9] = [':', '|', '#', ',', ';', '.', '=', '@', ' '];
+const SEPARATORS: [char; 17] =
+    [':', '|', '#', ',', ';', '.', '=', '@', ' ', '(', ')', '[', ']', '{', '}', '"', '\''];
 /// These join words, and are also digits of base64.
 const JOINERS: [char; 4] = ['-', '_', '/', '+'];
 
@@ -31,10 +32,16 @@ pub fn lacks_id(key: &[u8]) -> bool {
         || (WORDS.iter().any(|it| text.contains(it)) && text.split(SEPARATORS).any(has_word))
 }
 
-/// `order-None` has one. `Zk3-null-x9Qa` may be random, so a joiner counts only between parts that a person would write.
+/// `order-None` has one. `Zk3-null-x9Qa` may be random: the shorter the word, the plainer the other parts must be.
 fn has_word(segment: &str) -> bool {
-    let is_word = |part: &str| WORDS.contains(&part);
-    segment.split(JOINERS).any(is_word) && segment.split(JOINERS).all(|part| is_word(part) || is_plain(part))
+    let others_are =
+        |is_written: fn(&str) -> bool| segment.split(JOINERS).all(|it| WORDS.contains(&it) || is_written(it));
+    segment.split(JOINERS).any(|part| match part {
+        "undefined" => true,
+        "null" | "None" => others_are(|it| is_plain(it) || is_name(it)),
+        "NaN" => others_are(is_plain),
+        _ => false,
+    })
 }
 
 /// Whether it is hex, or letters in one case with an optional number after them.
@@ -43,4 +50,12 @@ fn is_plain(part: &str) -> bool {
     part.bytes().all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f'))
         || letters.chars().all(char::is_lowercase)
         || letters.chars().all(char::is_uppercase)
+}
+
+/// Whether it is small letters and digits, or words as in `createOrder` and `userId`.
+fn is_name(part: &str) -> bool {
+    let letters = part.trim_end_matches(|it: char| it.is_ascii_digit());
+    let mut after_capitals = letters.strip_suffix("Id").unwrap_or(letters).split(char::is_uppercase).skip(1);
+    !part.contains(char::is_uppercase)
+        || (letters.chars().all(char::is_alphabetic) && after_capitals.all(|word| word.len() >= 2))
 }

@@ -191,7 +191,8 @@ fn terms(ask: &ClaimAsk, policy: &Policy, format: u8) -> Terms {
         terms.on_lapse = OnLapse::AlwaysInDoubt;
     }
 
-    if ask.is_lasting && policy.memory_ms == Policy::default().memory_ms {
+    // A policy that lengthens the memory must not shorten this one.
+    if ask.is_lasting && policy.memory_ms >= Policy::default().memory_ms {
         terms.memory_ms = DURATION_MAX_MS;
     }
     terms

@@ -211,7 +211,7 @@ pub struct ClaimAsk {
     pub resumable: bool,
     /// What else is known about the age of the request.
     pub dated: Option<Dated>,
-    /// Whether the key is remembered for as long as possible, unless the policy has a memory of its own.
+    /// Whether the key is remembered for as long as possible, unless the policy has a shorter memory than the default one.
     pub is_lasting: bool,
 }
 fields_except!(ClaimAsk {

@@ -12,7 +12,7 @@ const { checkOptions, demand, textOf } = require("./options.cjs");
 const { queuedAtMembers } = require("./queued-at.cjs");
 const { reconcile } = require("./reconcile.cjs");
 const { isDue, recover, resultStore } = require("./recover.cjs");
-const { checkCompared, requestMembers } = require("./requests.cjs");
+const { isBlank, checkCompared, requestMembers } = require("./requests.cjs");
 const { resultOf } = require("./results.cjs");
 const { revisionMembers } = require("./revisions.cjs");
 const { Run } = require("./run.cjs");
@@ -262,7 +262,8 @@ function idempotent(operation, { key, request, client, ...options }, work) {
     }
     const bound = (/** @type {Run} */ run) => work.call(this, run, ...args);
     const compared = request === undefined ? requestOf(args) : request.apply(this, args);
-    demand(compared !== null, "the request", "more than null: give `request` a constant if nothing is compared");
+    const isMissing = request === undefined ? compared === null : isBlank(compared, [undefined, null]);
+    demand(!isMissing, "the request", "more than null: give `request` a constant if nothing is compared");
     return (await of.execute(operation, key.apply(this, args), compared, bound, given)).value;
   };
 }

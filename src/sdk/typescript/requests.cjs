@@ -28,12 +28,15 @@ function checkCompared({ request, fingerprint }) {
   demand(isGiven, "the request", "more than undefined: check the names of its members, or give a constant if nothing is compared");
 }
 
-/** Whether it is undefined, or has only such members. @param {any} value @param {unknown[]} [ancestors] @returns {boolean} */
-function isBlank(value, ancestors = []) {
-  if (typeof value !== "object" || value === null) return value === undefined;
+/**
+ * Whether it is one of the `missing` values, or has only such members.
+ * @param {any} value @param {unknown[]} [missing] @param {unknown[]} [ancestors] @returns {boolean}
+ */
+function isBlank(value, missing = [undefined], ancestors = []) {
+  if (typeof value !== "object" || value === null) return missing.includes(value);
   if (ancestors.includes(value) || !(Array.isArray(value) || isPlain(value))) return false;
   const members = Object.values(value);
-  return members.length > 0 && members.every((member) => isBlank(member, [...ancestors, value]));
+  return members.length > 0 && members.every((member) => isBlank(member, missing, [...ancestors, value]));
 }
 
 /**
@@ -123,4 +126,4 @@ function memberOf(given, name) {
   throw new TypeError(`a pointer in fields looks for ${JSON.stringify(name)} in an object whose state is hidden`);
 }
 
-module.exports = { checkCompared, requestMembers };
+module.exports = { isBlank, checkCompared, requestMembers };

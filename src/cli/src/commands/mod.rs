@@ -210,7 +210,7 @@ pub(crate) fn run_in(arguments: impl IntoIterator<Item = OsString>, world: impl 
 /// The suggestion shown if the cluster does not answer.
 const NO_CLUSTER: &str = "
 next: check that the nodes are running, and that --cluster or HAPAX_CLUSTER names them;
-  `hapax dev` starts a cluster on this machine
+  for a trial, `hapax dev` starts a new, empty cluster on this machine
 ";
 
 /// Prints an error.

@@ -41,6 +41,15 @@ fn a_missing_value_is_found_as_a_key_and_as_a_part_of_one() {
 }
 
 #[test]
+fn it_is_found_beside_names_and_inside_printed_lists() {
+    let named =
+        ["Order-None", "userId_null", "charge/Acme/None", "v2charge-None", "cus_NffrFeUfNV2Hib-undefined"];
+    for key in named.into_iter().chain(["('m1', None)", r#"["m1",null]"#, "order(None)"]) {
+        assert!(lacks_id(key.as_bytes()), "{key}");
+    }
+}
+
+#[test]
 fn words_and_random_keys_that_contain_one_are_left_alone() {
     let texts =
         ["nullable", "annulled-7", "Nonesuch", "none", "m1:nan", "0191e5c2-0000-0000-0000-000000000000"];

@@ -128,7 +128,7 @@ fn only_a_claim_that_knows_the_mark_or_a_policy_allows_a_takeover() {
 }
 
 #[test]
-fn a_lasting_key_gets_the_longest_memory_unless_the_policy_has_its_own() {
+fn a_lasting_key_gets_the_longest_memory_unless_the_policy_shortens_it() {
     let lasting = || ClaimAsk { is_lasting: true, ..claim_ask() };
     let claim = claim_in(FORMAT, policy(), lasting());
     assert_eq!(claim.terms.memory_ms, DURATION_MAX_MS);
@@ -137,6 +137,8 @@ fn a_lasting_key_gets_the_longest_memory_unless_the_policy_has_its_own() {
         Some(LogTime(3 + 8 * 86_400_000)),
         "an earlier record had the usual memory"
     );
+    let longer = Policy { memory_ms: 30 * 86_400_000, ..policy() };
+    assert_eq!(claim_in(FORMAT, longer, lasting()).terms.memory_ms, DURATION_MAX_MS);
     assert_eq!(claim_in(FORMAT, Policy { memory_ms: 9_000, ..policy() }, lasting()).terms.memory_ms, 9_000);
 }
 

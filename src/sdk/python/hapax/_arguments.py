@@ -43,5 +43,5 @@ def chosen_request(choose: Callable[..., Any], args: tuple[Any, ...], kwargs: di
 
 def _is_missing(value: Any) -> bool:
     if type(value) in (dict, list, tuple):
-        return bool(value) and all(it is None for it in (value.values() if isinstance(value, dict) else value))
+        return bool(value) and all(map(_is_missing, value.values() if isinstance(value, dict) else value))
     return value is None

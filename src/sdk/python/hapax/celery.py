@@ -8,6 +8,7 @@ from collections.abc import Callable
 from datetime import datetime, timedelta, timezone
 from typing import Any, Final, NoReturn, cast
 
+import celery
 from celery import Task, current_task
 from celery.exceptions import Ignore, Reject, Retry, SoftTimeLimitExceeded, TaskPredicate
 from celery.signals import before_task_publish
@@ -148,6 +149,8 @@ def _watch_binding() -> None:
     @functools.wraps(bind)
     def bind_with_redelivery(cls: Any, app: Any) -> Any:
         if getattr(cls.run, "__hapax_task__", False):
+            if celery.VERSION < (5, 7) and (cls.time_limit or app.conf.task_time_limit):
+                raise ValueError(f"{cls.name}: Celery before 5.7 loses a task at its time_limit: upgrade, or use soft_time_limit")
             for name, value in _REDELIVERY.items():
                 if vars(cls).get(name) not in (None, value):
                     raise ValueError(f"{cls.name}: remove {name}={not value}, with which a crash would lose the task")

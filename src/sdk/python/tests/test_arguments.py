@@ -52,7 +52,8 @@ class Arguments(KeyedTest):
         self.assertEqual((self.ran, self.state()), ([], "absent"))
 
     def test_a_misspelt_name_does_not_make_all_requests_the_same(self):
-        for request in (lambda it: it.get("ammount"), lambda it: {"amount": it.get("total")}, lambda it: [it.get("cents")]):
+        for request in (lambda it: it.get("ammount"), lambda it: {"amount": it.get("total")}, lambda it: [it.get("cents")],
+                        lambda it: {"payment": {"amount": it.get("total")}}):
             with self.assertRaisesRegex(TypeError, "nothing but None"):
                 self.once(request=request)(lambda order: self.ran.append(order))({"amount": 5})
         self.assertEqual(self.ran, [])

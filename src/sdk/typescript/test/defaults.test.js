@@ -49,6 +49,12 @@ for (const [name, options] of Object.entries({
   });
 }
 
+test("a request of only null members is refused before the work", async () => {
+  const { ledger, pay } = paying({ key: randomUUID, request: (form) => ({ amount: form.get("ammount") }) });
+  await assert.rejects(pay(new URLSearchParams("amount=5")), TypeError);
+  assert.deepEqual(ledger, []);
+});
+
 test("work with nothing to compare names a constant", async () => {
   await assert.rejects(paying({ key: randomUUID }).pay(), /request: \(\) => 1/);
   await assert.rejects(new Key().execute({ amount: undefined }, never), /give a constant/);

@@ -3,6 +3,7 @@
 //! Contract: the first route that matches any spelling of the request applies, with these exceptions.
 //! - An exemption applies only if every spelling matches it.
 //! - At its path, a route also takes the methods that no route has, if it has a secret or they bring its own key header.
+//! - At any other path without a route, that header is a key like `Idempotency-Key`, unless it is a webhook's.
 //! - A request needs a key if it would need one as sent, or under any of its methods: an override must not lift that.
 //! - Version 0.1 matched only the request as sent, and may have given it to a later route with another operation. A key
 //!   that is in use there stays there, or its retry would run again.
@@ -20,7 +21,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderName, Method};
 use hapax_client::Client;
 use hapax_client::http_rules::DEFAULT_OPERATION;
-use hapax_client::layer::{Idempotency, IdempotencyLayer, NoCaller, Problem, method_overrides};
+use hapax_client::layer::{Idempotency, IdempotencyLayer, KeyFrom, NoCaller, Problem, method_overrides};
 use std::sync::Arc;
 use std::time::Duration;
 use tower_layer::Layer as _;
@@ -59,6 +60,8 @@ struct Route {
     service: Idempotency<Proxy>,
     /// The same, for a request that another route requires a key of.
     requiring_key: Idempotency<Proxy>,
+    /// For a request with that header and without a route.
+    unmatched: Option<Idempotency<Proxy>>,
 }
 
 impl Routes {
@@ -79,7 +82,14 @@ impl Routes {
             layer = layer.warn();
         }
 
+        let default = layer.clone().watch(metrics.watcher(DEFAULT_OPERATION));
         let route = |route: &RouteConfig| {
+            let own_key_header = route.rules().ok().and_then(|it| it.key_header()).filter(|it| *it != KEY);
+            let unmatched = own_key_header.clone().filter(|_| route.webhook.is_none()).map(|header| {
+                let layer = default.clone().key_from(KeyFrom::header(header));
+                with_caller(layer, route.caller.as_ref().unwrap_or(&config.caller), config)
+            });
+
             let layer = layer.clone().watch(metrics.watcher(&route.operation));
             let requiring_key = RouteConfig { key: KeyRule::Required, ..route.clone() };
             Ok(Route {
@@ -88,7 +98,8 @@ impl Routes {
                 key: route.key,
                 unavailable: route.unavailable,
                 has_secret: route.secret.is_some(),
-                own_key_header: route.rules().ok().and_then(|it| it.key_header()).filter(|it| *it != KEY),
+                own_key_header,
+                unmatched: unmatched.transpose()?.map(|layer| layer.layer(proxy.clone())),
                 service: protect(layer.clone(), route, config)?.layer(proxy.clone()),
                 requiring_key: protect(layer, &requiring_key, config)?.layer(proxy.clone()),
             })
@@ -96,7 +107,7 @@ impl Routes {
         let listed = config.routes.iter().map(route).collect::<anyhow::Result<_>>()?;
 
         let requires_keys = config.has_only_exemptions();
-        let default = with_caller(layer.watch(metrics.watcher(DEFAULT_OPERATION)), &config.caller, config)?;
+        let default = with_caller(default, &config.caller, config)?;
         Ok(Self {
             listed,
             default: default.layer(proxy.clone()),
@@ -133,6 +144,10 @@ impl Routes {
 
         // A client that sends a key expects protection, whatever the routes say.
         let has_key = !is_safe && request.headers.contains_key(KEY);
+        let by_own_key = self.listed.iter().filter(|it| has_own_key(it)).find_map(|it| it.unmatched.as_ref());
+        if let Some(service) = by_own_key.filter(|_| !has_key) {
+            return Ok(Choice::Protect(service));
+        }
         let needs_key =
             self.requires_keys && methods.iter().any(|it| [Method::POST, Method::PATCH].contains(it));
         Ok(match (needs_key, has_key) {

@@ -102,12 +102,14 @@ async fn nothing_of_a_command_pays_after_its_run_was_killed_or_has_failed() -> R
         ("bare", "env -i sh payer bare & until test -e bare; do :; done; kill -9 $PPID; wait", 137),
         ("group", "timeout 90 sh payer group & until test -e group; do :; done; kill -9 $PPID; wait", 137),
         ("failed", "sh payer failed & until test -e failed; do :; done; exit 1", 1),
+        ("apart", "timeout 90 sh payer apart & until test -e apart; do :; done; exit 1", 1),
+        ("asked", "timeout 90 sh payer asked & until test -e asked; do :; done; kill $PPID; wait", 143),
     ] {
         exits(&cluster, &format!("hapax run pay {key} -- sh -c '{command}' - {key}"), status).await?;
     }
 
     // An operator who finds the ledger empty now may release the keys.
-    let keys = ["at-once", "child", "bare", "group", "failed"];
+    let keys = ["at-once", "child", "bare", "group", "failed", "apart", "asked"];
     let ended = futures_util::future::try_join_all(keys.map(|key| has_ended(&cluster, key))).await;
     fs::write(cluster.path("go"), "")?;
     futures_util::future::try_join_all(keys.map(|key| has_ended(&cluster, key))).await?;

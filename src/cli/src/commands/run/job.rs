@@ -138,12 +138,16 @@ impl Job {
         };
         let ending = async {
             let end = group.end(&mut changes, &terminal, &pausing).await;
-            if end.as_ref().is_ok_and(|end| !end.is_result(rejected)) {
+            let has_failed = end.as_ref().is_ok_and(|end| !end.is_result(rejected));
+            if has_failed {
                 // The command may run again, so nothing that it started may go on.
                 group.signal(Signal::TERM);
             }
             if group.is_cut.get() {
                 group.clear(patience).await;
+            }
+            if has_failed {
+                watcher.iter().for_each(Watcher::kill_other_groups);
             }
             over.send_replace(true);
             end
@@ -182,7 +186,6 @@ impl Job {
             }
         };
         group.is_over.set(true);
-        drop(watcher);
         let is_output_cut = stdout.is_cut || stderr.is_cut;
         Ok(Attended { end, stdout: stdout.finish(), stderr: stderr.finish(), is_output_cut, asked, is_lost })
     }

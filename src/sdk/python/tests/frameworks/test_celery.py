@@ -92,6 +92,12 @@ def test_a_task_whose_result_has_not_run_comes_again(app):
     assert deliver(charge)[1] == [0]
 
 
+def test_a_celery_that_acknowledges_at_the_time_limit_is_refused(app, monkeypatch):
+    monkeypatch.setattr("celery.VERSION", (5, 5, 3))
+    with pytest.raises(ValueError, match="soft_time_limit"):
+        app.task(name="limited", time_limit=9, shared=False, lazy=False)(once()(lambda: 7))
+
+
 def test_a_crash_or_a_time_limit_does_not_lose_the_task(app):
     def charge():
         return 7

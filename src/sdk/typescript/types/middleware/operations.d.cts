@@ -7,6 +7,5 @@ export class Operations {
     add(route: unknown, name: string, { operation, recover }: Use): void;
     #private;
 }
-/** @typedef {{ operation?: string, recover?: unknown }} Use */
 /** @param {boolean} isOnOneRoute @returns {void} */
 export function demandOneRoute(isOnOneRoute: boolean): void;

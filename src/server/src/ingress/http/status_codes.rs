@@ -309,7 +309,7 @@ fn problem(
         About::Error(Trouble { field: Some(field), .. })
             if name == "unavailable" && ["gap", "conflict"].contains(&field.as_str()) =>
         {
-            "the key may have run in another region"
+            "the key may have run before records were lost, or in another region"
         }
         _ => find(name).map_or("", |kind| kind.title),
     };
