@@ -40,7 +40,7 @@ const WITHIN: Duration = Duration::from_secs(240);
 /// charged once, and listed once by the released `hapax export`.
 #[derive(Debug, Parser)]
 struct Arguments {
-    /// The `hapax` of a release before splits
+    /// The `hapax` of the last release
     #[arg(long, value_name = "FILE")]
     released: PathBuf,
     /// The seed of the load and of the kills
@@ -103,13 +103,6 @@ async fn run(
     let seeds = addresses(&Vec::from_iter(0..founders)).join(",");
     let shop = Steady::open(&arguments.released, cluster, &seeds).await?;
 
-    // The released program still reads the nodes' maps while no shard has split.
-    for is_automatic in ["true", "false"] {
-        cluster.command().succeeds(&["cluster", "set", "--auto-split", is_automatic]).await?;
-    }
-    let recover = ["shard", "recover", "all", "--yes"];
-    Hapax::new(&arguments.released, &seeds).fails(&recover, "no shard has lost its majority").await?;
-
     recorder.set_phase(Phase::Faults);
     let changes = async {
         let mut run = Run { cluster, kills: (!arguments.replace).then(|| Rng::new(arguments.seed)) };
@@ -124,9 +117,6 @@ async fn run(
     let released = Hapax::new(&arguments.released, &addresses(&left).join(","));
     lists_once(&released, &["--operation", "payments.charge"], usize::try_from(orders)?).await?;
     lists_once(&released, &["--tenant", "old"], OLD_RECORDS).await?;
-    let half = cluster.path("half").display().to_string();
-    released.fails(&["backup", &half], "the map has format 2").await?;
-    released.fails(&["node", "drain", &name(left[0])], "use a newer `hapax`").await?;
     let compared = replicas_agree(&cluster.client().await?, 3).await?;
     let read = final_scan(&world, &targets(&left), &recorder, WITHIN).await?;
     let mut history = recorder.finish()?.context("the history is in memory")?;

@@ -11,15 +11,17 @@ use hapax_tests::{Hapax, Spec, TestCluster, note, until};
 use hapax_wire::version::{VERSION, format_of};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 const LOAD: Load = Load { keys: 1_000_000, copies: 3, workers: 16, within: Duration::from_secs(1200) };
 /// Calls between two restarts.
 const CALLS: u32 = 1500;
 /// How long the nodes may take to agree on the command format.
 const FORMAT_TIMEOUT: Duration = Duration::from_secs(60);
-/// A request that the two programs fingerprint differently.
+/// A request with more digits than a double holds.
 const REQUEST: &[u8] = br#"{"amount": 1.000000000000000001}"#;
+/// The protocol version of the older program: a node speaks no earlier one.
+const PROTOCOL: u16 = VERSION - 1;
 const OPERATION: &str = "upgrade.command";
 
 /// Upgrades three nodes one after another, under load, from an older program to this one
@@ -29,17 +31,14 @@ const OPERATION: &str = "upgrade.command";
 #[derive(Debug, Parser)]
 #[command(after_help = "\
 Example:
-  git worktree add /tmp/older 7543b62c
+  git worktree add /tmp/older c6e97919
   (cd /tmp/older && cargo build --profile quick)
   cargo build -p hapax-tests --features long --bins
-  target/debug/rolling-upgrade --from /tmp/older/target/quick/hapax --protocol 4")]
+  target/debug/rolling-upgrade --from /tmp/older/target/quick/hapax")]
 struct Arguments {
-    /// The older program: 946a75a or later
+    /// The program of the last release
     #[arg(long, value_name = "PROGRAM")]
     from: PathBuf,
-    /// Its protocol version
-    #[arg(long, value_name = "VERSION")]
-    protocol: u16,
     /// The newer program; by default `hapax-under-test`, beside this program
     #[arg(long, value_name = "PROGRAM")]
     to: Option<PathBuf>,
@@ -98,7 +97,7 @@ fn main() -> Result<ExitCode> {
 
 async fn run(arguments: &Arguments, to: &Path) -> Result<u32> {
     let mut upgrade = Upgrade::begin(arguments, to).await?;
-    let old_format = format_of(arguments.protocol);
+    let old_format = format_of(PROTOCOL);
 
     // The map changes beside older nodes, and among held ones only: the older program must read both versions.
     for (i, moves) in [(0, "3"), (1, "4"), (2, "5")] {
@@ -122,21 +121,22 @@ async fn run(arguments: &Arguments, to: &Path) -> Result<u32> {
     upgrade.serves().await?;
     upgrade.replays_all().await.context("after the upgrade")?;
 
-    if arguments.protocol + 1 == VERSION {
-        upgrade.restores_older_backup().await.context("a backup by the older program")?;
-    }
+    // The older command line still takes backups.
+    let saved = tempfile::tempdir()?;
+    let backup = saved.path().join("backup").display().to_string();
+    upgrade.commands[0].succeeds(&["backup", &backup]).await?;
 
     let ledger = upgrade.load.end().await?;
     ledger.is_everywhere(&upgrade.cluster).await?;
     upgrade.cluster.finish()?;
+    restores(to, &backup, &upgrade.completed).await.context("a backup by the older program")?;
     Ok(ledger.keys())
 }
 
 impl<'a> Upgrade<'a> {
     /// Three nodes of the older program, under load.
     async fn begin(arguments: &'a Arguments, to: &'a Path) -> Result<Self> {
-        let spec = Spec { is_older: true, ..Spec::nodes(3).shards(4) };
-        let cluster = TestCluster::start(&arguments.from, spec).await?;
+        let cluster = TestCluster::start(&arguments.from, Spec::nodes(3).shards(4)).await?;
         let configs = (0..cluster.len()).map(|i| std::fs::read_to_string(cluster.config_file(i)));
         let configs = configs.collect::<Result<_, _>>()?;
         let commands = [cluster.command(), Hapax::new(to, &cluster.seeds())];
@@ -147,7 +147,7 @@ impl<'a> Upgrade<'a> {
     }
 
     fn launch(&mut self, i: usize, start: Start) -> Result<()> {
-        let hold = format!("[cluster]\nprotocol_version = {}\n", self.arguments.protocol);
+        let hold = format!("[cluster]\nprotocol_version = {PROTOCOL}\n");
         let config = match start {
             Start::Held => self.configs[i].replace("[cluster]\n", &hold),
             Start::Old | Start::New => self.configs[i].clone(),
@@ -215,34 +215,27 @@ impl<'a> Upgrade<'a> {
         Ok(())
     }
 
-    /// The older command line saves the upgraded cluster, with a record that its own format cannot hold.
-    async fn restores_older_backup(&self) -> Result<()> {
-        let now_ms = SystemTime::UNIX_EPOCH.elapsed()?.as_millis().to_string();
-        let [older, newer] = &self.commands;
-        let dated = ["claim", OPERATION, "dated", "--first-sent", &now_ms, "--json"];
-        let token = newer.succeeds(&dated).await?.field("token")?;
-        newer.succeeds(&["release", OPERATION, "dated", "--token", &token]).await?;
-
-        let backup = self.cluster.path("backup").display().to_string();
-        older.succeeds(&["backup", &backup]).await?;
-        let restored = TestCluster::prepare(self.to, Spec::nodes(1).shards(4))?;
-        let config = restored.config_file(0).display().to_string();
-        restored.command().succeeds(&["restore", &backup, "--config", &config]).await?;
-        restored.launch_all()?;
-        restored.all_ready().await?;
-        for key in &self.completed {
-            let replayed = restored.command().run_with(REQUEST, &claim(key)).await?;
-            ensure!(replayed.status == 10 && replayed.field("result")? == *key, "{key}: {replayed:?}");
-        }
-        restored.finish()
-    }
-
     async fn replays_all(&self) -> Result<()> {
         for key in &self.completed {
             self.replays(key).await?;
         }
         Ok(())
     }
+}
+
+/// Restores a backup of a cluster that has stopped. Each of the keys must replay.
+async fn restores(program: &Path, backup: &str, keys: &[String]) -> Result<()> {
+    let restored = TestCluster::prepare(program, Spec::nodes(1).shards(4))?;
+    let config = restored.config_file(0).display().to_string();
+    restored.command().succeeds(&["restore", backup, "--config", &config]).await?;
+    restored.launch_all()?;
+    restored.all_ready().await?;
+
+    for key in keys {
+        let replayed = restored.command().run_with(REQUEST, &claim(key)).await?;
+        ensure!(replayed.status == 10 && replayed.field("result")? == *key, "{key}: {replayed:?}");
+    }
+    restored.finish()
 }
 
 fn claim(key: &str) -> [&str; 8] {
@@ -255,8 +248,7 @@ async fn grant(command: &Hapax, key: &str) -> Result<String> {
     granted.field("token")
 }
 
-/// Completes a key in its second attempt. The first one ends with a release after the mark, which the newer program records
-/// differently.
+/// Completes a key in its second attempt. The first one ends with a release after the mark.
 async fn complete(command: &Hapax, key: &str) -> Result<()> {
     let token = grant(command, key).await?;
     command.succeeds(&["renew", OPERATION, key, "--token", &token, "--mark"]).await?;
