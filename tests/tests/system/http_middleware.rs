@@ -172,6 +172,7 @@ async fn refusals(nodes: &Nodes) -> Result<()> {
     }
     let mut optional = claim("k");
     optional["route"] = json!({"key_from": "json:/id", "required": false});
+    optional["http"]["headers"] = json!([]);
     nodes.call("claim", &optional, "without_key").await?;
     let mut end = nodes.ending("k", json!({"status": 200})).await?;
     end["context"] = "AAAA".into();

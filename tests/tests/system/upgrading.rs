@@ -10,7 +10,7 @@ use std::time::Duration;
 async fn a_held_node_that_was_away_when_the_level_rose_says_what_to_do() -> Result<()> {
     let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(1)).await?;
     cluster.kill(2)?;
-    cluster.command().succeeds(&["cluster", "set", "--moves", "3"]).await?;
+    cluster.command().succeeds(&["gap", "declare", "--reason", "needs the newest level"]).await?;
     let config = std::fs::read_to_string(cluster.config_file(2))?;
     std::fs::write(
         cluster.config_file(2),

@@ -15,11 +15,11 @@
 //! let order = address("acme", "payments.charge", "order-991")?;
 //! let request = fingerprint::bytes(b"12.34 EUR");
 //!
-//! // A worker claims the key and dies. Its lease of 30 s ends, and the next worker takes over.
+//! // A worker claims the key and dies. Its lease of 30 s ends, and the key is in doubt.
 //! client.claim(ClaimRequest::new(order.clone()).fingerprint(request)).await?;
 //! cluster.advance(Duration::from_secs(31));
 //! let work = |_| async { Ok::<_, std::io::Error>(Ending::Success("paid".to_owned())) };
-//! assert!(client.execute(order, request).run(work).await?.is_fresh());
+//! assert_eq!(client.execute(order, request).run(work).await?.name(), "in_doubt");
 //! # Ok(())
 //! # }
 //! ```

@@ -1,8 +1,7 @@
 //! Calls that reach a node without a replica of their shard.
 
 use crate::asks::{
-    Connection, answer, ask_all, ask_node, claim, claim_for, complete, get, is_definite, key_in, refusal_of,
-    release, token_of,
+    Connection, answer, ask_all, ask_node, claim, claim_for, complete, get, key_in, refusal_of, token_of,
 };
 use crate::harness::{Cluster, Setup};
 use bytes::BytesMut;
@@ -148,18 +147,17 @@ async fn what_was_passed_on_once_is_not_passed_on_again() {
     assert!(matches!(forward(&cluster, leader, 0, claim(&key, 1, 0)).await, Reply::Granted(_)));
 }
 
-/// While a cluster is upgraded: the caller may try again later, which it would not where it was called invalid.
+/// While a cluster is upgraded. The leader would call a claim with newer members invalid.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_verb_that_the_leader_does_not_know_yet_is_refused_for_its_version() {
+async fn a_leader_of_the_previous_version_gets_a_claim_that_it_can_read() {
     let setup = Setup { shards: 1, wired: true, previous_version: true, ..Setup::of(3) };
     let cluster = Cluster::form_with(setup).await;
-    let token = token_of(&cluster.ask(0, claim("k", 1, 0)).await);
-    let Ask::Release(unknown) = release("k", token) else { panic!("a release") };
     for i in 0..3 {
-        let answered = ask_node(cluster.node(i), Ask::ReleaseUnknown(unknown.clone()), 10_000).await;
-        assert!(is_definite(&answered, ErrorCode::Version), "node {i}: {answered:?}");
+        let Ask::Claim(mut ask) = claim(&format!("k{i}"), 1, 0) else { panic!("a claim") };
+        (ask.resumable, ask.is_lasting) = (true, true);
+        let reply = cluster.insist(i, Ask::Claim(ask)).await;
+        assert!(matches!(reply, Reply::Granted(_)), "node {i}: {reply:?}");
     }
-    assert!(matches!(cluster.ask(0, complete("k", token, "x")).await.reply, Reply::Completed(_)));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

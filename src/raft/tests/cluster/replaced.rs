@@ -1,17 +1,17 @@
 //! Leaders that were replaced and do not know it: what they still hear must not make them answer.
 
-use crate::asks::{Connection, answer, ask_node, claim, complete, get, refusal_of, token_of};
+use crate::asks::{Connection, answer, claim, complete, get, refusal_of, token_of};
 use crate::harness::{Cluster, Setup};
-use hapax_core::{Reply, StateKind};
+use hapax_core::Reply;
 use hapax_raft::base::config::Timing;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// One shard; elections are held soon, and no request is given up before the test has ended.
-fn wired(previous_version: bool) -> Setup {
+fn wired() -> Setup {
     let base = Setup::of(3);
     let timing = Timing { election_min_ms: 400, election_max_ms: 600, rpc_ms: 30_000, ..base.timing };
-    Setup { shards: 1, wired: true, previous_version, timing, ..base }
+    Setup { shards: 1, wired: true, timing, ..base }
 }
 
 /// A leader proposes an entry, and both followers take it, but their answers are slow. Meanwhile the leader is cut off
@@ -54,27 +54,13 @@ async fn read_while_old_answers_arrive(cluster: &Cluster) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn old_answers_of_followers_confirm_no_leader_that_was_replaced() {
-    let cluster = Cluster::form_with(wired(false)).await;
-    read_while_old_answers_arrive(&cluster).await;
-}
-
-/// While a cluster is upgraded, leaders ask the nodes of the previous version by heartbeats.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn among_nodes_of_the_previous_version_leaders_are_confirmed_by_heartbeats() {
-    let cluster = Cluster::form_with(wired(true)).await;
-    let leader = cluster.leader_of(0).unwrap();
-    let token = token_of(&cluster.ask(leader, claim("served", 1, 0)).await);
-    assert!(matches!(cluster.ask(leader, complete("served", token, "x")).await.reply, Reply::Completed(_)));
-    match ask_node(cluster.node(leader), get("served", 0), 5_000).await.reply {
-        Reply::State(view) => assert_eq!(view.state, StateKind::Completed),
-        other => panic!("{other:?}"),
-    }
+    let cluster = Cluster::form_with(wired()).await;
     read_while_old_answers_arrive(&cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_idle_leader_knows_when_it_last_had_a_quorum() {
-    let cluster = Cluster::form_with(wired(false)).await;
+    let cluster = Cluster::form_with(wired()).await;
     let leader = cluster.leader_of(0).unwrap();
     let last_confirmed =
         |i: usize| cluster.node(i).node.replicas().running()[0].leadership().last_confirmed();

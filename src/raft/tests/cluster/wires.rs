@@ -9,8 +9,8 @@ use bytes::BytesMut;
 use hapax_core::request::RenewAsk;
 use hapax_core::{Ask, Token};
 use hapax_host::net::{TcpListener, TcpStream};
-use hapax_wire::peer::{Channel, PeerBody, PeerFrame, PeerHello, SnapshotEnd};
-use hapax_wire::version::format_of;
+use hapax_wire::peer::{Channel, PeerBody, PeerFrame, PeerHello};
+use hapax_wire::version::{VERSION, format_of};
 use hapax_wire::{Decoder, Message, limits};
 use std::io;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-const PREVIOUS_VERSION: u16 = 1;
+const PREVIOUS_VERSION: u16 = VERSION - 1;
 
 /// The wire on which one node dials another.
 pub(crate) struct Wire {
@@ -195,14 +195,8 @@ async fn pass_to_previous(
     loop {
         while let Some(frame) = decoder.poll().map_err(|fault| io::Error::other(fault.to_string()))? {
             let mut request = PeerFrame::take(&frame).map_err(|fault| io::Error::other(fault.to_string()))?;
-            match &mut request.body {
-                PeerBody::FollowsAsk(_) | PeerBody::LoadAsk(_) => {
-                    request.body = SnapshotEnd { chunks: 0, digest: [0; 16] }.into()
-                }
-                PeerBody::Forward(forward) => {
-                    forward.calls.iter_mut().for_each(|forwarded| garble(&mut forwarded.call.request.ask));
-                }
-                _ => {}
+            if let PeerBody::Forward(forward) = &mut request.body {
+                forward.calls.iter_mut().for_each(|forwarded| garble(&mut forwarded.call.request.ask));
             }
             let mut out = BytesMut::new();
             request.put(&mut out).map_err(|fault| io::Error::other(fault.to_string()))?;

@@ -88,7 +88,7 @@ impl Load {
 
     /// A client of the tenant `acme` that sends all its requests with one key.
     pub(super) fn constant_key(cluster: &TestCluster) -> Self {
-        let (api, charge) = (cluster.api_addr(0), Charge::new(cluster, "acme", "undefined"));
+        let (api, charge) = (cluster.api_addr(0), Charge::new(cluster, "acme", "the-only-key"));
         Self::start(move |round| {
             let claim =
                 |n| charge.addressed(json!({"verb": "claim", "request": {"order": round, "item": n}}));

@@ -140,7 +140,7 @@ impl Clients {
                         Trouble::Storm => {
                             Order(address(tenant, OPERATION, format!("retried-{}", (order.1 + n) % 200))?, 0)
                         }
-                        _ => Order(address(tenant, OPERATION, "undefined")?, 10 * order.1 + n),
+                        _ => Order(address(tenant, OPERATION, "the-only-key")?, 10 * order.1 + n),
                     };
                     claims.push(self.client.claim(order.claim(Duration::from_secs(3600))));
                 }

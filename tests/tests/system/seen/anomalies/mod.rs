@@ -84,8 +84,8 @@ async fn a_constant_key_and_a_claim_in_doubt_are_named_and_end() -> Result<()> {
     let advice = "`hapax --tenant acme list payments.charge --state in_doubt`";
     let in_doubt = Expected { kind: AlarmKind::InDoubt, advice, ..hot_key };
 
-    let (constant, unknown) = (charge("undefined")?, charge("order-991")?);
-    crate::charges::keep(&client, "undefined").await?;
+    let (constant, unknown) = (charge("the-only-key")?, charge("order-991")?);
+    crate::charges::keep(&client, "the-only-key").await?;
     let token = granted(&client, &unknown).await?;
     client.release_unknown(ReleaseAsk { address: unknown.clone(), token, reason: None }).await?;
     let misuse = async || -> Result<Alarm> {
@@ -103,7 +103,7 @@ async fn a_constant_key_and_a_claim_in_doubt_are_named_and_end() -> Result<()> {
         failed = misuse() => failed?,
         found = eventually("the hot key", FOUND_WITHIN, async || hot_key.found(&cluster).await) => found?,
     };
-    ensure!(alarm.examples[0].key.text.as_deref() == Some("undefined"), "{alarm:?}");
+    ensure!(alarm.examples[0].key.text.as_deref() == Some("the-only-key"), "{alarm:?}");
     ensure!(alarm.clients[0].from.as_deref() == Some("127.0.0.1"), "{alarm:?}");
     let alarm =
         eventually("the claim in doubt", FOUND_WITHIN, async || in_doubt.found(&cluster).await).await?;
@@ -123,6 +123,6 @@ async fn a_constant_key_and_a_claim_in_doubt_are_named_and_end() -> Result<()> {
     })
     .await?;
     ensure!(metric(&cluster.metrics(0).await?, "hapax_anomalies_total", &["kind=\"in_doubt\""]) >= 1.0);
-    ensure!(!cluster.log(0).contains("undefined"), "the log has a key");
+    ensure!(!cluster.log(0).contains("the-only-key"), "the log has a key");
     cluster.finish()
 }
