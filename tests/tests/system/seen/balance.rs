@@ -104,7 +104,7 @@ impl<'a> Shop<'a> {
                 ["lapsed", "in_doubt"][fate - 5]
             }
             7 => {
-                let token = self.grant(key, json!({"lease_ms": 1000})).await?;
+                let token = self.grant(key, json!({"lease_ms": 1000, "mark": false})).await?;
                 self.grant(key, json!({"wait_ms": 30_000, "nonce": nonce(2)})).await?;
                 ensure!(
                     self.call("complete", key, json!({"token": token, "result": "1"})).await?["reply"]
