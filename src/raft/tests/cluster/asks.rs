@@ -120,6 +120,12 @@ pub(crate) fn claim(key: &str, n: u64, wait_ms: u64) -> Ask {
     claim_for(key, n, wait_ms, None)
 }
 
+/// A claim that was first sent at this time, which tells whether it may have run before a loss.
+pub(crate) fn claim_sent_at(key: &str, n: u64, sent_ms: u64) -> Ask {
+    let Ask::Claim(ask) = claim(key, n, 0) else { unreachable!() };
+    Ask::Claim(ClaimAsk { first_sent: Some(hapax_core::LogTime(sent_ms)), ..ask })
+}
+
 pub(crate) fn claim_for(key: &str, n: u64, wait_ms: u64, lease_ms: Option<u64>) -> Ask {
     Ask::Claim(ClaimAsk {
         address: address(key),

@@ -1,11 +1,11 @@
 //! Groups that lose their majority during a split, or after it.
 
-use crate::asks::{address, claim, complete, token_of};
+use crate::asks::{address, claim, claim_sent_at, complete, token_of};
 use crate::growing::{EDIT_TIMEOUT, check_records, grown, hold_child, listed, order, with_held_child};
 use crate::harness::{Cluster, Setup};
 use crate::storing::fill;
 use hapax_core::split::Phase;
-use hapax_core::{Address, Ask, LogTime, META_SHARD, Reply};
+use hapax_core::{Address, LogTime, META_SHARD, Reply};
 use hapax_raft::backup::recovery::{inventory, recover_meta};
 use hapax_wire::map::{Change, Row};
 
@@ -73,9 +73,8 @@ async fn a_child_that_is_lost_after_its_parent_leaves_its_loss_to_the_next_owner
     grown(&cluster, 2).await;
 
     let key = (0..).map(|n| format!("ran-{n}")).find(|key| address(key).shard(2) == 1).unwrap();
-    let Ask::Claim(mut retry) = claim(&key, 1, 0) else { unreachable!() };
-    retry.first_sent = Some(LogTime(lost.0 - 1));
-    assert_eq!(cluster.insist(0, Ask::Claim(retry)).await, Reply::TooOld);
+    let reply = cluster.insist(0, claim_sent_at(&key, 1, lost.0 - 1)).await;
+    assert!(matches!(reply, Reply::InDoubt(_)), "{reply:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -179,7 +178,7 @@ async fn a_child_that_is_recovered_from_nothing_grants_above_its_earlier_tokens(
             node.replicas().placement(1).is_some_and(|it| it.replica == seed.replica)
         })
         .await;
-    let again = cluster.ask(0, claim(&key, 2, 0)).await;
+    let again = cluster.ask(0, claim_sent_at(&key, 2, seed.at.0)).await;
     assert!(token_of(&again) > token && again.witness.unwrap().shard == 1);
 }
 

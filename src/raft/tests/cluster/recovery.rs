@@ -1,6 +1,6 @@
 //! Shards that begin again from one replica.
 
-use crate::asks::{ask_node, claim, complete, get, token_of};
+use crate::asks::{ask_node, claim, claim_sent_at, complete, get, token_of};
 use crate::harness::{Cluster, Setup};
 use hapax_core::{LogTime, Reply, StateKind};
 use hapax_raft::backup::recovery::{inventory, recover_meta};
@@ -40,7 +40,8 @@ async fn a_seed_has_what_its_source_had_logged_and_not_applied() {
     recover_meta(node.router(), 1).await.unwrap();
     node.edit(&[order(&cluster, last)], Duration::from_secs(20)).await.unwrap();
     assert_eq!(state(&cluster, last, "logged").await, StateKind::Completed);
-    assert_eq!(token_of(&cluster.ask(last, claim("next", 2, 0)).await).epoch(), token.epoch() + 1);
+    let next = claim_sent_at("next", 2, node.context().env.clock.wall_ms());
+    assert_eq!(token_of(&cluster.ask(last, next).await).epoch(), token.epoch() + 1);
     assert!(
         prove(node.router(), 1).await.is_err(),
         "the new meta shard has no version 2, yet 1 is not the newest"

@@ -139,7 +139,7 @@ pub(in crate::commands) fn advice(trouble: &Trouble) -> String {
             "send their callers to the other region, or add the route again there. \
              `hapax region route remove {route} --serve-empty` lets this one grant their keys anew"
         ),
-        TroubleKind::LastingGap => "requests from before then follow the policy on_gap, until retention and memory have passed, \
+        TroubleKind::LastingGap => "requests from before then follow the policy on_gap, until the longest retention has passed, \
              or you have imported them: see `hapax gap close --help`"
             .to_owned(),
     }

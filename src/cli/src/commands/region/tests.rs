@@ -63,7 +63,7 @@ fn the_status_explains_what_is_wrong() {
         "route acme: us is silent (connection refused)",
         "records of the other region do not arrive (connection refused)",
         "never force the other region now",
-        "route old: a gap up to 1970-01-01",
+        "route old: no region can close the gap up to 1970-01-01",
     ] {
         assert!(text.contains(part), "{part} is not in {text}");
     }
