@@ -37,7 +37,7 @@ pub use key_time::key_time;
 pub use losses::{Closing, GapSource, GapStatus, KnownGaps, Losses};
 pub use route::{Prefix, Route, RouteSettings, Side};
 pub use seen_runs::SettleSeen;
-pub use table::{Admission, Duty, Gap, RouteTable, ShardRoute, ShardRoutes};
+pub use table::{Admission, Duty, Gap, Lift, RouteTable, ShardRoute, ShardRoutes};
 pub use verb::RegionVerb;
 pub use votes::{Extension, Vote};
 

@@ -7,6 +7,7 @@ use crate::address::Address;
 use crate::command::{Batch, Claim, Command, Verb};
 use crate::digest::Hasher;
 use crate::record::Record;
+use crate::regions::apply::Lost;
 use crate::regions::{self, RegionVerb, RouteTable, ShardRoutes};
 use crate::reply::Reply;
 use crate::split::{self, ShardSplit, SplitStep, SplitVerb};
@@ -166,10 +167,10 @@ pub fn apply_entry<R: Records>(
         let at = At { shard: state.shard, epoch: state.epoch, index, position, time };
         let is_owned = split.owns(&command.address);
         let found = records.get(&command.address).map_err(ApplyError::Records)?.filter(|_| is_owned);
-        if is_owned && lift_above_declared_loss(routes, command, at) {
+        if is_owned && routes.declare(declared_by(command), at) {
             effects.0.add(&(3u8, position, &*routes));
         }
-        let lost_below = routes.lost_below(state.epoch);
+        let lost = Lost { below: routes.lost_below(state.epoch), declared: routes.lift.declared };
         let step = match (&command.verb, &routes.table) {
             // P1.
             _ if !is_owned => Transition::keep(Reply::Error(split::moved())),
@@ -178,12 +179,13 @@ pub fn apply_entry<R: Records>(
                 effects.0.add(&(3u8, position, &*routes));
                 Transition::keep(if is_set { Reply::Imported(StateKind::Absent) } else { Reply::Ignored })
             }
+            (Verb::Region(RegionVerb::DeclareLoss(_)), _) => Transition::keep(Reply::Ignored),
             (_, Some(table)) => {
-                regions::apply::apply(found.as_deref(), command, routes.lifted(at), table, lost_below)
+                regions::apply::apply(found.as_deref(), command, routes.lifted(at), table, lost)
             }
-            (_, None) if needs_ancestry(command, found.as_deref(), lost_below, time) => {
+            (_, None) if needs_ancestry(command, found.as_deref(), lost, time) => {
                 let table = RouteTable::default();
-                regions::apply::apply(found.as_deref(), command, routes.lifted(at), &table, lost_below)
+                regions::apply::apply(found.as_deref(), command, routes.lifted(at), &table, lost)
             }
             (_, None) => decide(found.as_deref(), command, routes.lifted(at), time),
         };
@@ -210,21 +212,23 @@ pub fn apply_entry<R: Records>(
     Ok(replies)
 }
 
-/// Lifts the tokens above those that a declared loss may hide, before a claim gets one. Returns whether they were below.
-fn lift_above_declared_loss(routes: &mut ShardRoutes, command: &Command, at: At) -> bool {
-    let Verb::Claim(Claim { gaps: Some(known), .. }) = &command.verb else { return false };
-    let before = routes.lift;
-    routes.lift_to(known.floor, at);
-    routes.lift != before
+/// The floor of the declared loss that a command knows of. A claim may come before the operator's order has reached its shard.
+fn declared_by(command: &Command) -> Token {
+    match &command.verb {
+        Verb::Claim(Claim { gaps: Some(known), .. }) => known.floor,
+        Verb::Region(RegionVerb::DeclareLoss(floor)) => *floor,
+        _ => Token::NONE,
+    }
 }
 
 /// Whether a shard without routes must apply a command as one with routes does: a claim may be suspect, and a release of a claim
 /// from before a loss of records leaves a note in the record's ancestry.
-fn needs_ancestry(command: &Command, found: Option<&Record>, lost_below: Token, now: LogTime) -> bool {
-    let is_after_loss = command.format >= 4 && !lost_below.is_none();
+fn needs_ancestry(command: &Command, found: Option<&Record>, lost: Lost, now: LogTime) -> bool {
+    let is_after_loss = command.format >= 4 && !lost.below.is_none();
     let has_ancestry = found.is_some_and(|record| record.routed.is_some());
     match &command.verb {
         Verb::Region(_) => true,
+        Verb::Claim(_) | Verb::Import(_) if !lost.declared.is_none() => true,
         Verb::Claim(claim) if claim.gaps.is_some() || regions::gap::is_queued_before_memory(claim, now) => {
             true
         }
@@ -260,7 +264,8 @@ fn apply_split<R: Records>(
 
     // P8.
     if let SplitStep::Open(opening) = &verb.step {
-        routes.lift = routes.lift.max(opening.lift);
+        routes.lift.by = routes.lift.by.max(opening.lift.by);
+        routes.declare(opening.lift.declared, at);
         routes.lift_to(opening.floor, at);
 
         // A recovered child may have had a later table than any `Open`, and waits for the coordinator's.

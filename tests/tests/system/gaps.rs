@@ -144,33 +144,44 @@ async fn a_declared_loss_opens_a_gap_and_no_token_repeats() -> Result<()> {
     let (data, snapshot) = (cluster.data_dir(0), cluster.path("snapshot"));
     cluster.stop(0).await?;
     ensure!(Command::new("cp").arg("-a").args([&data, &snapshot]).status()?.success());
-    let start = async || {
+    let start = async |cluster: &TestCluster| {
         cluster.launch(0)?;
         cluster.ready(0).await?;
         cluster.client().await
     };
-    let client = start().await?;
+    let client = start(&cluster).await?;
     let lost = dated_key(&client, 1);
     for key in ["order-1", &lost] {
         bank.expect(&client, key, "fresh").await?;
     }
+    let backups = cluster.path("backups").display().to_string();
+    let back_up = ["backup", &backups, "--keep", "1"];
+    cluster.command().succeeds(&back_up).await?;
 
     cluster.stop(0).await?;
     std::fs::remove_dir_all(&data)?;
     std::fs::rename(&snapshot, &data)?;
-    let client = start().await?;
+    let client = start(&cluster).await?;
     cluster.command().succeeds(&["gap", "declare", "--reason", "snapshot"]).await?;
+    cluster.command().succeeds(&back_up).await?;
+    ensure!(std::fs::read_dir(&backups)?.count() == 2, "the backup with the lost records is gone");
     bank.expect(&client, "order-1", "gap").await?;
     bank.expect(&client, &lost, "in_doubt").await?;
 
     bank.import(&cluster).await?;
     cluster.command().succeeds(&IMPORTED).await?;
     cluster.kill(0)?;
-    let client = start().await?;
+    let client = start(&cluster).await?;
     bank.expect(&client, &lost, "spent").await?;
     bank.expect(&client, "order-2", "fresh").await?;
     ensure!(bank.token("order-2") >> 56 > bank.token(&lost) >> 56, "it has a new epoch");
-    cluster.finish()
+
+    // A restore of it serves, with tokens that are higher still.
+    let new = lose(cluster, &bank, &[], Spec::nodes(1).shards(1)).await?;
+    new.command().succeeds(&IMPORTED).await?;
+    bank.expect(&new.client().await?, "order-3", "fresh").await?;
+    ensure!(bank.token("order-3") > bank.token("order-2"));
+    new.finish()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -34,20 +34,28 @@ pub(super) struct Site<'a> {
     pub(super) at: At,
     /// The format whose rules apply: the command's, or the route's if that is older.
     pub(super) format: u8,
-    /// Lower tokens may be from before a restore or a recovery.
-    pub(super) lost_below: Token,
+    pub(super) lost: Lost,
 }
 
-/// Applies any command but [`RegionVerb::SetRoutes`] to the record as stored.
+/// What a shard's own state says of its losses.
+#[derive(Clone, Copy)]
+pub(crate) struct Lost {
+    /// Lower tokens may be from before a restore, a recovery or a declared loss.
+    pub(crate) below: Token,
+    /// The same for a declared loss alone.
+    pub(crate) declared: Token,
+}
+
+/// Applies any command but [`RegionVerb::SetRoutes`] and [`RegionVerb::DeclareLoss`] to the record as stored.
 pub(crate) fn apply(
     stored: Option<&Record>,
     command: &Command,
     at: At,
     table: &RouteTable,
-    lost_below: Token,
+    lost: Lost,
 ) -> Transition {
     let route = table.find(&command.address);
-    let site = Site { table, route, at, format: table.format_of(command), lost_below };
+    let site = Site { table, route, at, format: table.format_of(command), lost };
     match &command.verb {
         Verb::Region(RegionVerb::Store(store)) => write_register(stored, store, at),
         Verb::Region(RegionVerb::Merge(merge)) => merge::apply(stored, merge, site),
@@ -118,7 +126,10 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
         }
         Verb::Resolve(_) => partial_release::note(decided(), &command.address, found, site),
         Verb::Release(_) | Verb::GiveUp(_) => partial_release::note_holder(decided(), found, site),
-        Verb::Import(_) => conflict::keep_doubt(decided(), found, now),
+        Verb::Import(_) => {
+            let decided = gap::import_over_running(command, found, site).unwrap_or_else(decided);
+            conflict::keep_doubt(decided, found, now)
+        }
         Verb::Renew(_) => conflict::hold_first_mark(decided(), found, site),
         Verb::Forget(forget) => forget::make_last(decided(), forget, found, site),
         Verb::ReleaseUnknown(release) => gap::confirm(decided(), release.token, found),

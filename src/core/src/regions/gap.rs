@@ -27,7 +27,7 @@ use crate::shard_state::Step;
 use crate::text::Reason;
 use crate::time::LogTime;
 use crate::token::Token;
-use crate::transition::{Change, Transition};
+use crate::transition::{Change, Transition, decide_in};
 use crate::verbs::claim::{AHEAD_MAX_MS, is_same_request, shadow, too_old_at};
 use crate::verbs::complete::{completed, leaves_doubt};
 use crate::view::{StateKind, View};
@@ -38,6 +38,8 @@ const REFUSAL: &str = "the request may have run in a region that has failed: see
 const REFUSAL_OF_LOST: &str = "the request may have run before records were lost: see `hapax status`";
 const REFUSAL_OF_UNDATED: &str = "records were lost, and nothing shows that this request is new. It waits until an operator \
     has closed the gap: see `hapax status`";
+const REFUSAL_BY_OLD_MAP: &str = "records were lost, and the shard's leader does not have the map that says so. If this lasts, \
+    run `hapax gap declare` again";
 pub(super) const DOUBT_REASON: &str = "it may have run in another region";
 const LOST_REASON: &str = "it may have run before a restore or a recovery";
 const QUEUED_REASON: &str = "it was queued longer ago than keys are remembered";
@@ -94,7 +96,9 @@ impl<'a> Candidate<'a> {
             }
             None => Some((route, gap.only_assumed())),
         });
-        lost.into_iter().chain(of_table).filter(|(_, gap)| !gap.is_forgotten(self.claim.terms, self.now))
+        let retention_max_ms = self.known.map_or(0, |known| known.retention_max_ms);
+        let all = lost.into_iter().chain(of_table);
+        all.filter(move |(_, gap)| !gap.is_forgotten(self.claim.terms, retention_max_ms, self.now))
     }
 
     fn finding(&self, gap: Gap) -> Finding {
@@ -202,12 +206,16 @@ pub(super) fn check(
     let (Reply::Granted(granted), Change::Put(record)) = (&decided.reply, &decided.change) else {
         return decided;
     };
+    if claim.gaps.as_ref().map_or(Token::NONE, |known| known.floor) < site.lost.declared {
+        return unless_observed(claim, held_back(FIELD, REFUSAL_BY_OLD_MAP));
+    }
+
     let now = site.at.time;
     let by_lapse =
         if claim.terms.on_lapse == OnLapse::AlwaysTakeover { OnGap::Grant } else { OnGap::InDoubt };
 
     // The end of a gap does not answer these doubts, so a refusal would never end.
-    let is_lost = site.route.is_none() && found.is_some_and(|it| it.token < site.lost_below);
+    let is_lost = site.route.is_none() && found.is_some_and(|it| it.token < site.lost.below);
     let reason = if is_lost { LOST_REASON } else { DOUBT_REASON };
     let needs_verdict = match found {
         Some(it) if it.doubts_next_revision() || partial_release::misses_run(claim, it) => Some(reason),
@@ -331,6 +339,28 @@ pub(super) fn confirm(decided: Transition, token: Token, found: Option<&Record>)
         (doubt.marked, ancestry.suspect) = (true, None);
     }
     Transition::put(decided.reply, record)
+}
+
+/// Lets an import tell how a claim has ended that was running before a declared loss. Unlike a restore, that marks no claim, so
+/// this one would lapse and be granted again.
+pub(super) fn import_over_running(
+    command: &Command,
+    found: Option<&Record>,
+    site: Site<'_>,
+) -> Option<Transition> {
+    let found = found.filter(|it| matches!(it.state, State::Claimed(_)) && it.token < site.lost.declared)?;
+    let (checkpoint, marked) =
+        (found.state.checkpoint().cloned().unwrap_or_default(), found.state.is_marked());
+    let lapsed = found.with_state(State::Open(Open {
+        cause: OpenCause::Lapsed,
+        since: site.at.time,
+        checkpoint,
+        marked,
+    }));
+
+    let decided = decide_in(site.format, Some(&lapsed), command, site.at, site.at.time);
+    matches!(decided.reply, Reply::Imported(StateKind::Completed | StateKind::Spent | StateKind::InDoubt))
+        .then_some(decided)
 }
 
 /// Takes the outcome of a holder whose claim a verdict has released, if only a placeholder has come since: that was no grant.

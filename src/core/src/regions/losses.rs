@@ -1,13 +1,13 @@
 //! The losses of a cluster's own records, and the gaps that operators have closed. The cluster's map keeps them.
 //!
 //! Contract: a leader with an old copy stops more claims, never fewer: a recovered shard and its loss are in one version of the
-//! map, and a closure covers only the gaps that had ended by then. The leader puts what concerns a claim into it, as
+//! map, and a closure covers only the gaps that had ended by then. A declared loss is also in each shard's log, and a leader whose
+//! map lacks it grants nothing. The leader puts what concerns a claim into it, as
 //! [`KnownGaps`], so apply needs no map.
 
 use super::route::Prefix;
 use super::table::{Gap, RouteTable};
 use crate::address::Address;
-use crate::policy::Terms;
 use crate::tagged;
 use crate::time::LogTime;
 use crate::token::Token;
@@ -94,6 +94,8 @@ pub struct KnownGaps {
     pub imported_until: LogTime,
     /// Tokens below this one may have been granted before a declared loss.
     pub floor: Token,
+    /// The longest retention that a lost record may have had, ms.
+    pub retention_max_ms: u64,
 }
 
 impl KnownGaps {
@@ -103,18 +105,11 @@ impl KnownGaps {
         (gap.end > self.imported_until).then(|| if is_accepted { gap.only_assumed() } else { gap })
     }
 
-    /// Whether a record with these terms may still be missing at an address.
+    /// Whether a record may still be missing at an address.
     #[must_use]
-    pub fn may_lack(
-        &self,
-        table: Option<&RouteTable>,
-        address: &Address,
-        terms: Terms,
-        now: LogTime,
-    ) -> bool {
-        let of_table = table.into_iter().flat_map(|table| table.gaps(address));
-        let mut all = of_table.filter_map(|(_, gap)| self.of_region(gap)).chain(self.lost);
-        all.any(|gap| !gap.is_forgotten(terms, now))
+    pub fn may_lack(&self, table: Option<&RouteTable>, address: &Address) -> bool {
+        let mut of_table = table.into_iter().flat_map(|table| table.gaps(address));
+        self.lost.is_some() || of_table.any(|(_, gap)| self.of_region(gap).is_some())
     }
 }
 
@@ -125,17 +120,16 @@ impl Losses {
         // The backup lacks what its own cluster lacked.
         let lacking = earlier.and_then(Self::own_gap).map(|gap| gap.since_ms.map(LogTime));
         let since = lacking.map_or(since, |earlier| earlier.min(since));
-        Self { own: Some(OwnLosses { first: at, last: at, since }), ..Self::default() }
+
+        // Its shards remember a declared loss.
+        let declared = earlier.and_then(Self::declared).map(in_next_epoch);
+        Self { own: Some(OwnLosses { first: at, last: at, since }), declared, closures: Vec::new() }
     }
 
     /// Notes that a shard is recovered at `at`.
     pub fn note_recovery(&mut self, at: LogTime) {
         self.note_loss(at);
-
-        // Its survivor may lack the entry that lifted its tokens above the declared loss.
-        if let Some(declared) = &mut self.declared {
-            declared.floor = declared.floor.next_epoch().unwrap_or(declared.floor);
-        }
+        self.declared = self.declared.map(in_next_epoch);
     }
 
     /// Notes that any shard may lack records from before `at`, with tokens below `floor`.
@@ -197,6 +191,7 @@ impl Losses {
             accepted_until: until(GapSource::Region, Closing::Accepted),
             imported_until: until(GapSource::Region, Closing::Imported),
             floor: self.declared.map_or(Token::NONE, |gap| gap.floor),
+            retention_max_ms: 0,
         }
     }
 
@@ -229,6 +224,11 @@ impl Losses {
             is_open: gap.shown_until > until(Closing::Accepted),
         })
     }
+}
+
+/// A declared loss after a restore or a recovery, whose source may lack the entry that lifted its tokens above that loss.
+fn in_next_epoch(declared: Gap) -> Gap {
+    Gap { floor: declared.floor.next_epoch().unwrap_or(declared.floor), ..declared }
 }
 
 impl Closure {

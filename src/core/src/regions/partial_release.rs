@@ -27,7 +27,7 @@ pub(super) fn note(
 /// note: only a verdict clears that.
 pub(super) fn note_holder(decided: Transition, found: Option<&Record>, site: Site<'_>) -> Transition {
     let is_held = |record: &&Record| matches!(record.state, State::Claimed(_) | State::InDoubt(_));
-    let missed = found.filter(is_held).filter(|it| it.token < site.lost_below).map(|_| Missed::Run);
+    let missed = found.filter(is_held).filter(|it| it.token < site.lost.below).map(|_| Missed::Run);
     with_note(decided, missed, site)
 }
 
@@ -47,7 +47,7 @@ fn with_note(mut decided: Transition, missed: Option<Missed>, site: Site<'_>) ->
 fn added_to(record: &Record, address: &Address, site: Site<'_>) -> Option<Missed> {
     let State::InDoubt(_) = record.state else { return None };
     // It may have been released and run again in the records that were lost.
-    if record.token < site.lost_below {
+    if record.token < site.lost.below {
         return Some(Missed::Run);
     }
 

@@ -93,9 +93,11 @@ impl Gap {
         }
     }
 
-    /// Whether nothing that ran in it under these terms would be remembered by now.
-    pub(super) fn is_forgotten(self, terms: Terms, now: LogTime) -> bool {
-        self.end.after(terms.retention_success_ms).after(terms.memory_ms).has_passed_at(now)
+    /// Whether nothing that ran in it under these terms would be remembered by now, even if its caller asked for
+    /// `retention_max_ms`. A shown gap waits for an operator, since an import may have asked for any time.
+    pub(super) fn is_forgotten(self, terms: Terms, retention_max_ms: u64, now: LogTime) -> bool {
+        let retention_ms = terms.retention_success_ms.max(retention_max_ms);
+        !self.is_shown() && self.end.after(retention_ms).after(terms.memory_ms).has_passed_at(now)
     }
 }
 
@@ -336,11 +338,47 @@ impl RouteTable {
     }
 }
 
+/// What has raised a shard's tokens.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Lift {
+    /// Added to every token; a whole number of log entries.
+    pub by: u64,
+    /// Tokens below this one may be from before a loss that an operator has declared. From command format 5.
+    pub declared: Token,
+}
+
+/// Stands in the place of the lift if a `declared` follows.
+const DECLARED: u64 = u64::MAX;
+
+impl Encode for Lift {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        if !self.declared.is_none() || self.by == DECLARED {
+            (DECLARED, self.declared).encode(encoder)?;
+        }
+        self.by.encode(encoder)
+    }
+}
+
+impl<C> Decode<C> for Lift {
+    fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        let by = u64::decode(decoder)?;
+        if by != DECLARED {
+            return Ok(Self { by, declared: Token::NONE });
+        }
+
+        let (declared, by): (Token, u64) = Decode::decode(decoder)?;
+        let is_needed = !declared.is_none() || by == DECLARED;
+        if is_needed { Ok(Self { by, declared }) } else { Err(DecodeError::Other("declared")) }
+    }
+}
+
+bincode::impl_borrow_decode!(Lift);
+
 /// A shard's table, and what it has done to its tokens. Cheap to clone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct ShardRoutes {
-    /// Added to every token; a whole number of log entries.
-    pub lift: u64,
+    /// What its routes and declared losses have done to its tokens.
+    pub lift: Lift,
     /// `None` before the first.
     pub table: Option<Arc<RouteTable>>,
 }
@@ -349,8 +387,8 @@ impl ShardRoutes {
     /// The position whose token a command at `at` gets. Past the last token, it has none.
     #[must_use]
     pub fn lifted(&self, at: At) -> At {
-        let Some(token) = at.token().filter(|_| self.lift > 0) else { return at };
-        let token = Token::from(token.as_u64().saturating_add(self.lift));
+        let Some(token) = at.token().filter(|_| self.lift.by > 0) else { return at };
+        let token = Token::from(token.as_u64().saturating_add(self.lift.by));
         At { epoch: token.epoch(), index: token.index(), ..at }
     }
 
@@ -358,17 +396,28 @@ impl ShardRoutes {
     #[must_use]
     pub fn token_after(&self, epoch: u8, index: u64) -> Token {
         let token = Token::of_grant(epoch, index.saturating_add(1), 0).map_or(u64::MAX, Token::as_u64);
-        Token::from(token.saturating_add(self.lift))
+        Token::from(token.saturating_add(self.lift.by))
     }
 
-    /// The tokens below this one may be from before the last restore or recovery of a shard in this epoch.
+    /// The tokens below this one may be from before a declared loss, or the last restore or recovery of a shard in this epoch.
     pub(crate) fn lost_below(&self, epoch: u8) -> Token {
+        let declared = self.lift.declared;
         match &self.table {
-            _ if epoch == 0 => Token::NONE,
-            // Only a route lifts tokens into another epoch.
-            None => Token::of_grant(epoch, 0, 0).unwrap_or_default(),
-            Some(_) => self.token_after(epoch, 0),
+            _ if epoch == 0 => declared,
+            // Only a route or a declared loss lifts tokens into another epoch.
+            None if declared.is_none() => Token::of_grant(epoch, 0, 0).unwrap_or_default(),
+            _ => self.token_after(epoch, 0).max(declared),
         }
+    }
+
+    /// Notes a declared loss below `floor`, and lifts the tokens from `at` on above it. Returns whether it is new.
+    pub(crate) fn declare(&mut self, floor: Token, at: At) -> bool {
+        let is_new = floor > self.lift.declared;
+        if is_new {
+            self.lift_to(floor, at);
+            self.lift.declared = floor;
+        }
+        is_new
     }
 
     /// Takes a table if it is newer, and lifts the tokens after `at` to its floor. Returns whether it was taken.
@@ -386,6 +435,6 @@ impl ShardRoutes {
         let here = at.token().map_or(u64::MAX, Token::as_u64);
         let entry = u64::from(Token::POSITION_MAX) + 1;
         let missing = floor.as_u64().saturating_sub(here);
-        self.lift = self.lift.max(missing.div_ceil(entry).saturating_mul(entry));
+        self.lift.by = self.lift.by.max(missing.div_ceil(entry).saturating_mul(entry));
     }
 }

@@ -33,10 +33,12 @@ pub enum RegionVerb {
     SettleSeen(Box<SettleSeen>),
     /// Like [`RegionVerb::Clear`], once an operator has imported all gaps over its address.
     ClearImported(Token),
+    /// Notes that an operator has declared a loss of records with tokens below this one: `Ignored`.
+    DeclareLoss(Token),
 }
 tagged!(RegionVerb {
     1 => SetRoutes(Arc<RouteTable>), 2 => Merge(Merge), 3 => Drop(u64), 4 => Clear(Token), 5 => Acknowledge(Token),
-    6 => Store(Store), 7 => SettleSeen(Box<SettleSeen>), 8 => ClearImported(Token),
+    6 => Store(Store), 7 => SettleSeen(Box<SettleSeen>), 8 => ClearImported(Token), 9 => DeclareLoss(Token),
 });
 
 /// A record from the feed.
@@ -78,7 +80,7 @@ impl RegionVerb {
     #[must_use]
     pub fn format(&self) -> u8 {
         match self {
-            Self::ClearImported(_) => super::losses::FORMAT,
+            Self::ClearImported(_) | Self::DeclareLoss(_) => super::losses::FORMAT,
             Self::SetRoutes(table) if table.shows_loss() => super::losses::FORMAT,
             Self::SetRoutes(table)
                 if table.routes.iter().any(|it| it.set_back_at.is_some() || it.is_unconfirmed) =>

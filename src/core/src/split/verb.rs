@@ -6,7 +6,7 @@ use super::state::{Attempt, DropCursor, FillCursor};
 use crate::address::Address;
 use crate::command::{Batch, Command, Verb};
 use crate::record::Record;
-use crate::regions::{RegionVerb, RouteTable};
+use crate::regions::{Lift, RegionVerb, RouteTable};
 use crate::tagged;
 use crate::text::Principal;
 use crate::time::LogTime;
@@ -71,7 +71,7 @@ pub struct Opening {
     /// The parent's next token.
     pub floor: Token,
     /// Its lift. A refilled child is above the floor by its epoch, but its loss must end above the parent's tokens too.
-    pub lift: u64,
+    pub lift: Lift,
     /// Its [`super::Split::lost_until`].
     pub lost_until: LogTime,
     /// A stamp of the parent's leader, not before the seal.

@@ -16,11 +16,11 @@ use hapax_core::policy::{Mode, OnGap, OnLapse};
 use hapax_core::portable::{
     PortableCompleted, PortableDoubt, PortableOpen, PortableRequest, PortableSpent, PortableState,
 };
-use hapax_core::regions::{Closing, Gap, Losses, Prefix, RegionVerb};
+use hapax_core::regions::{Closing, Gap, KnownGaps, Losses, Prefix, RegionVerb, ShardRoutes};
 use hapax_core::request::ImportAsk;
 use hapax_core::{
     Blob, Dated, Forms, Label, Lag, LogTime, Outcome, OutcomeClass, Policy, Portable, Principal, ReadAt,
-    ReadRights, Reason, Reply, Revision, Revisions, ShardState, Token, Trace, apply_batch, read_get,
+    ReadRights, Reason, Reply, Revision, Revisions, ShardState, Token, Trace, apply_entry, read_get,
     read_verb,
 };
 use std::error::Error;
@@ -29,6 +29,7 @@ pub(crate) type Failure = Box<dyn Error>;
 
 pub(crate) struct Script {
     state: ShardState,
+    routes: ShardRoutes,
     records: Map,
     now: u64,
     policy: Policy,
@@ -48,6 +49,7 @@ impl Script {
     pub(crate) fn new() -> Self {
         Self {
             state: ShardState::new(0, 0),
+            routes: ShardRoutes::default(),
             records: Map::default(),
             now: 0,
             policy: Policy::default(),
@@ -80,6 +82,17 @@ impl Script {
         self.lost = Token::of_grant(self.state.epoch, 0, 0).map(|floor| Gap::assumed(self.wall(), floor));
     }
 
+    /// Sets the records back to the backup, and declares that loss.
+    fn declare(&mut self) -> Result<String, Failure> {
+        self.records = self.backup.clone();
+        let floor =
+            self.routes.token_after(self.state.epoch, self.state.index).next_epoch().ok_or("no epoch")?;
+        self.losses.declare(self.wall(), floor);
+        self.lost = self.losses.declared();
+        self.apply(RegionVerb::DeclareLoss(floor).on(RegionVerb::register("routes")?))?;
+        Ok(String::new())
+    }
+
     /// Closes the gap, and ends the doubts that a leader would.
     fn close(&mut self, under: &Prefix, how: Closing) -> Result<String, Failure> {
         self.losses.gaps(None).iter().for_each(|gap| self.losses.close(gap, under, how));
@@ -87,7 +100,7 @@ impl Script {
         let mut told = String::new();
         for (address, record) in self.records.0.clone() {
             let known = self.losses.over(&address, self.lost, self.wall());
-            if record.is_only_suspect() && !known.may_lack(None, &address, record.terms, LogTime(self.now)) {
+            if record.is_only_suspect() && !known.may_lack(None, &address) {
                 told += &format!("{} ", tell::token(record.token, &self.tokens));
                 told += &self.apply(RegionVerb::ClearImported(record.token).on(address))?;
                 told.push('\n');
@@ -100,14 +113,24 @@ impl Script {
         self.last = Some(command.clone());
         match &mut command.verb {
             Verb::Claim(claim) if self.lost.is_some() => {
-                claim.gaps = Some(Box::new(self.losses.over(&command.address, self.lost, self.wall())));
+                let known = self.losses.over(&command.address, self.lost, self.wall());
+                claim.gaps =
+                    Some(Box::new(KnownGaps { retention_max_ms: self.policy.retention_max_ms, ..known }));
             }
             Verb::Import(import) => import.allow_for(Lag { now: LogTime(self.now), ms: self.lag_ms }),
             _ => {}
         }
         let batch = Batch { time: LogTime(self.now), commands: vec![command] };
         let index = self.state.index + 1;
-        let replies = apply_batch(&mut self.state, &batch, index, &mut self.records)?;
+        let replies = apply_entry(
+            &mut self.state,
+            &mut self.routes,
+            &mut Default::default(),
+            &batch,
+            index,
+            &mut self.records,
+            |_, _| (),
+        )?;
         if let Reply::Granted(granted) = &replies[0]
             && !granted.token.is_none()
             && !self.tokens.contains(&granted.token)
@@ -368,6 +391,11 @@ impl Runner for Script {
             }
             "restore" => {
                 self.restore();
+                String::new()
+            }
+            "declare" => self.declare()?,
+            "old_map" => {
+                (self.losses, self.lost) = (Losses::default(), None);
                 String::new()
             }
             "close" => {

@@ -338,7 +338,12 @@ impl Router {
         let replica = || self.replicas.of(shard);
         match &mut command.verb {
             Verb::Claim(claim) => {
-                claim.gaps = replica().and_then(|it| it.state().known_gaps(&command.address)).map(Box::new);
+                let address = &command.address;
+                claim.gaps = replica().and_then(|it| it.state().known_gaps(address)).map(|gaps| {
+                    let retention_max_ms =
+                        policies.index.find(address.tenant(), address.operation()).retention_max_ms;
+                    Box::new(hapax_core::regions::KnownGaps { retention_max_ms, ..gaps })
+                });
 
                 // Log time may be held, or a shorter memory may have ended the record.
                 if let Some(Dated::Queued(queued)) = &mut claim.dated {

@@ -6,6 +6,7 @@
 use super::{Backup, MANIFEST, Manifest};
 use crate::text::times::utc;
 use anyhow::Context as _;
+use hapax_core::regions::Losses;
 use hapax_core::split::Slice;
 use hapax_store::disk::{Disk as _, RealDisk};
 use hapax_wire::map::Map;
@@ -71,7 +72,7 @@ pub fn delete_abandoned(parent: &Path, now_ms: u64) -> anyhow::Result<Vec<PathBu
 }
 
 /// Whether the cluster has lost no records between two backups. A new founding begins empty, and a new epoch follows a
-/// restore or a recovery. A split keeps the epoch.
+/// restore or a recovery. A split keeps the epoch, and a declared loss is in the map.
 fn replaces(new: &(Manifest, Map), old: &(Manifest, Map)) -> bool {
     let epochs = |(manifest, map): &(Manifest, Map)| {
         let slices = manifest.slices(map.founded_shards()).unwrap_or_default();
@@ -82,7 +83,8 @@ fn replaces(new: &(Manifest, Map), old: &(Manifest, Map)) -> bool {
         |(slice, epoch): (Slice, u8)| earlier.iter().all(|it| !it.0.overlaps(slice) || it.1 == epoch);
 
     let origin = |(manifest, map): &(Manifest, Map)| {
-        (manifest.cluster.clone(), manifest.founding.clone(), map.founded_shards())
+        let declared = map.losses().and_then(Losses::declared);
+        (manifest.cluster.clone(), manifest.founding.clone(), map.founded_shards(), declared)
     };
     origin(new) == origin(old) && epochs(new).into_iter().all(is_kept)
 }

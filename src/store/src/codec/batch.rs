@@ -83,6 +83,7 @@ fn variable_bytes(command: &Command) -> usize {
             RegionVerb::Drop(_)
             | RegionVerb::Clear(_)
             | RegionVerb::ClearImported(_)
+            | RegionVerb::DeclareLoss(_)
             | RegionVerb::Acknowledge(_),
         ) => 0,
     };

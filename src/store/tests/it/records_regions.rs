@@ -123,7 +123,7 @@ fn routes_tombstones_and_conflicts_outlast_reclaiming_and_a_restart() {
         let mut replica = filled(&home);
         reclaim(&mut replica, GRACE_MS);
         let applied = replica.shard.applied();
-        assert!(applied.routes.lift > 0);
+        assert!(applied.routes.lift.by > 0);
         drop(replica);
         let mut replica = home.replica();
         assert_eq!(replica.shard.applied(), applied, "{name}");

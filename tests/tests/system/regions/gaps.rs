@@ -1,6 +1,6 @@
 //! What holders and operators do while a gap is open, and with its conflicts.
 
-use super::{FAILOVER, bring_all_back, hapax, lose_the_home, open_gap, short, start};
+use super::{FAILOVER, bring_all_back, handover, hapax, lose_the_home, open_gap, short, start};
 use crate::charges::{charge, claim, complete, granted, keep, kept};
 use crate::gaps::{Bank, IMPORTED, dated_key};
 use anyhow::{Context as _, Result, bail, ensure};
@@ -64,6 +64,24 @@ async fn an_import_closes_the_gap_of_a_failover_before_the_old_home_returns() ->
     bring_all_back(&world).await?;
     bank.expect(&us, &lost, "replayed").await?;
     ensure!(world.conflicts(US).await?.is_empty());
+    world.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_declared_gap_outlasts_a_handover() -> Result<()> {
+    let (world, bank) = (start(2).await?, Bank::default());
+    let us = world.client(US, WITHIN)?;
+    world.add(short()).await?;
+    let earlier = dated_key(&us, 1);
+    world.cluster(EU).command().succeeds(&["gap", "declare", "--reason", "snapshot"]).await?;
+
+    world.insist(EU, handover(US)).await?;
+    world.steady().await?;
+    bank.expect(&us, "order-1", "gap").await?;
+    bank.expect(&us, &earlier, "in_doubt").await?;
+
+    world.cluster(US).command().succeeds(&IMPORTED).await?;
+    bank.expect(&us, "order-1", "fresh").await?;
     world.finish()
 }
 

@@ -81,7 +81,7 @@ fn a_child_gets_its_routes_and_its_lift_only_from_its_parent() {
 #[test]
 fn the_loss_of_a_refilled_child_ends_above_the_lifted_tokens_of_its_leftovers() {
     let mut family = Family::new();
-    family.parent.routes.lift = 1 << 56;
+    family.parent.routes.lift.by = 1 << 56;
     let token = granted(&family.parent.apply(&claims(&given(&family, 1)))[0]).token;
     until(&mut family, |step| matches!(step, SplitStep::Open(_)));
 

@@ -12,7 +12,7 @@ use crate::regions::refusals::unavailable;
 use crate::regions::rules::fork::{self, Fork};
 use crate::shard::consensus::state::ReplicaState;
 use crate::shard::replica::Replica;
-use hapax_core::regions::{RegionVerb, ShardRoute, Side};
+use hapax_core::regions::{Losses, RegionVerb, ShardRoute, Side};
 use hapax_core::split::{self, ShardSplit, Slice};
 use hapax_core::{
     Address, Batch, Command, ErrorCode, Lag, LogTime, META_SHARD, Record, Refusal, Token, Verb, protect,
@@ -73,7 +73,8 @@ pub(in crate::regions) async fn batch(
     leaders::confirm(replica).await?;
     let meta = state.records.applied();
     let route = route_in(&meta, &ask)?.clone();
-    let seeded = region.seeded(state.shard).max(route.set_back_at.unwrap_or_default());
+    let declared = region.context().map.now().losses().and_then(Losses::declared).map(|gap| gap.end);
+    let seeded = region.seeded(state.shard).max(route.set_back_at.max(declared).unwrap_or_default());
 
     let own =
         meta.split.served(state.shard, founded).ok_or_else(|| unavailable("the shard is being split"))?;

@@ -1,7 +1,7 @@
 //! An operator closes gaps, or declares a loss.
 //!
-//! Contract: the order is stored in the map first. It returns once every shard's leader has that map, and the doubts of imported
-//! gaps have ended. An order that was interrupted can be repeated.
+//! Contract: the order is stored in the map first. It returns once every shard's leader has that map, a declared loss is in
+//! every shard's log, and the doubts of imported gaps have ended. An order that was interrupted can be repeated.
 
 use super::sweeps;
 use crate::cluster::map_edit::{EditError, MAP_CHANGE_TIMEOUT, edit_with, read_newest};

@@ -9,7 +9,7 @@ use crate::regions::local::LocalRegion;
 use crate::regions::refusals::{unavailable, unexpected_reply};
 use crate::regions::rules::{Entry, Event};
 use crate::shard::replica::Replica;
-use hapax_core::regions::{Admission, Duty, Prefix, RegionVerb};
+use hapax_core::regions::{Admission, Duty, Losses, Prefix, RegionVerb};
 use hapax_core::split::Slice;
 use hapax_core::{Address, Record, Refusal};
 use hapax_store::records::PageSize;
@@ -107,11 +107,21 @@ pub(in crate::regions) async fn sweep_page(
             let is_imported = |(address, record): &(Address, Arc<Record>)| {
                 let is_home = table.is_none_or(|table| table.admission(address, meta.time) == Admission::All);
                 let known = replica.state().known_gaps(address);
-                let may_lack = known.is_some_and(|it| it.may_lack(table, address, record.terms, meta.time));
+                let may_lack = known.is_some_and(|it| it.may_lack(table, address));
                 record.is_only_suspect() && is_home && !may_lack
             };
             let doubts = rows.filter(is_imported);
-            doubts.map(|(address, record)| RegionVerb::ClearImported(record.token).on(address)).collect()
+            let clear = doubts.map(|(address, record)| RegionVerb::ClearImported(record.token).on(address));
+
+            // A later leader may have an older map.
+            let declared = region.context().map.now().losses().and_then(Losses::declared);
+            let declared = declared.filter(|gap| gap.floor > meta.routes.lift.declared);
+            let register = RegionVerb::register("routes")?;
+            declared
+                .map(|gap| RegionVerb::DeclareLoss(gap.floor).on(register))
+                .into_iter()
+                .chain(clear)
+                .collect()
         }
         Chore::Drop(_) | Chore::Clear(_) | Chore::ClearImported(_) => {
             return Err(unavailable("the shard does not have the newest routes or map yet"));

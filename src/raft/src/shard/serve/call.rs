@@ -170,6 +170,7 @@ impl QueuedCall {
             Verb::Region(
                 RegionVerb::Clear(_)
                 | RegionVerb::ClearImported(_)
+                | RegionVerb::DeclareLoss(_)
                 | RegionVerb::Acknowledge(_)
                 | RegionVerb::SettleSeen(_),
             ) => Purpose::End,

@@ -86,7 +86,10 @@ impl ReplicaView for LiveReplica {
     }
 
     fn must_apply(&self, command: &Command) -> bool {
-        self.shard.routes.table().is_some_and(|table| table.must_apply(command))
+        // An import may end a claim from before a declared loss.
+        let is_import = matches!(command.verb, hapax_core::command::Verb::Import(_));
+        (is_import && !self.shard.applied.lock().routes.lift.declared.is_none())
+            || self.shard.routes.table().is_some_and(|table| table.must_apply(command))
     }
 
     fn refuse_by_quota(
