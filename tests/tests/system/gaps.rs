@@ -4,10 +4,10 @@ use crate::backup::restored;
 use anyhow::{Result, ensure};
 use hapax_client::{Client, Ending, ExecuteError, address, fingerprint};
 use hapax_tests::{Spec, TestCluster, program};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::future::ready;
 use std::process::Command;
-use std::sync::Mutex;
 
 /// The payments that were made, by key, and the tokens that they were made under.
 #[derive(Default)]
@@ -18,7 +18,7 @@ impl Bank {
     pub(crate) async fn pay(&self, client: &Client, key: &str) -> Result<String> {
         let execute = client.execute(address("acme", "pay", key)?, fingerprint::bytes(b"1"));
         let paid = execute.run(|run| {
-            self.0.lock().unwrap().entry(key.to_owned()).or_default().push(run.token().as_u64());
+            self.0.lock().entry(key.to_owned()).or_default().push(run.token().as_u64());
             ready(anyhow::Ok(Ending::Success(7)))
         });
         Ok(match paid.await {
@@ -31,19 +31,19 @@ impl Bank {
     /// Checks what a payment gets, and that no key was paid twice.
     pub(crate) async fn expect(&self, client: &Client, key: &str, expected: &str) -> Result<()> {
         let got = self.pay(client, key).await?;
-        let all = self.0.lock().unwrap().clone();
+        let all = self.0.lock().clone();
         ensure!(all.values().all(|tokens| tokens.len() == 1), "a key was paid twice: {all:?}");
         ensure!(got == expected, "{key}: {got}, not {expected}");
         Ok(())
     }
 
     fn token(&self, key: &str) -> u64 {
-        self.0.lock().unwrap()[key][0]
+        self.0.lock()[key][0]
     }
 
     /// Imports all payments, as an operator does from the ledger.
     pub(crate) async fn import(&self, cluster: &TestCluster) -> Result<()> {
-        let rows: String = self.0.lock().unwrap().keys().map(|key| format!("{key}\n")).collect();
+        let rows: String = self.0.lock().keys().map(|key| format!("{key}\n")).collect();
         let file = cluster.path("ledger.csv");
         std::fs::write(&file, format!("key\n{rows}"))?;
         let words =
