@@ -11,6 +11,12 @@ use tokio::time::timeout;
 /// Enough for the backup of a large benchmark, and less than a phase of the checks may take.
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(20);
 
+/// For a tool that is its cluster's program too: whether this process is to act as `hapax`.
+#[must_use]
+pub fn is_called_by_cluster() -> bool {
+    std::env::args_os().nth(1).is_some_and(|first| first == "server" || first == "init" || first == "gateway")
+}
+
 /// The `hapax` program with a cluster to talk to.
 #[derive(Clone, Debug)]
 pub struct Hapax {

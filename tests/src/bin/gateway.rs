@@ -30,10 +30,11 @@ struct Arguments {
 
 fn main() -> ExitCode {
     // Nodes, gateway and backend are this program too, so that one build makes them all.
-    match std::env::args().nth(1).as_deref() {
-        Some("server" | "gateway") => return hapax_cli::run(std::env::args_os()).into(),
-        Some("shop") => return backend::main(),
-        _ => {}
+    if hapax_tests::command::is_called_by_cluster() {
+        return hapax_cli::run(std::env::args_os()).into();
+    }
+    if std::env::args_os().nth(1).is_some_and(|first| first == "shop") {
+        return backend::main();
     }
     let Arguments { orders, at_once, layer, kills, seed } = Arguments::parse();
     let door = if layer { Door::Layer } else { Door::Gateway };

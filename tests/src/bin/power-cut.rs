@@ -51,7 +51,7 @@ struct Arguments {
 
 fn main() -> ExitCode {
     // A node is this program too, so that one build makes both, and since its record store has a pace of its own.
-    if std::env::args_os().nth(1).is_some_and(|first| first == "server") {
+    if hapax_tests::command::is_called_by_cluster() {
         return hapax_cli::run_in(std::env::args_os(), power::world).into();
     }
     let arguments = Arguments::parse();

@@ -57,7 +57,7 @@ struct Arguments {
 
 fn main() -> ExitCode {
     // A node is this program too, so that one build makes both.
-    if std::env::args_os().nth(1).is_some_and(|first| first == "server") {
+    if hapax_tests::command::is_called_by_cluster() {
         return hapax_cli::run(std::env::args_os()).into();
     }
     let arguments = Arguments::parse();
