@@ -79,7 +79,14 @@ class Dumps:
 
     def load(self, file, mode, operation, options):
         options = [*options, *([] if mode.has_header else ["--columns=k,note,res"])]
-        options += ["--key=k", "--result=res", "--as-written=k", "--content-type=text/plain", "--replay-unchecked", "--state=success"]
+        options += [
+            "--key=k",
+            "--result=res",
+            "--as-written=k",
+            "--content-type=text/plain",
+            "--replay-unchecked",
+            "--state=success",
+        ]
         return run(
             self.program, "import", file, f"--operation={operation}", "--timeout=60s", *options, env=self.cluster.env, check=False
         )

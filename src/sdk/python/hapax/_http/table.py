@@ -14,7 +14,8 @@ Routes = Mapping[str, RouteOptions | Literal[Marker.EXEMPT]]
 _PARAMETER: Final = re.compile(r"\{([A-Za-z_]\w*)(:path)?\}")
 _ONE_ROUTE: Final = ("recover would judge the requests of other routes too: "
                      "move it to one entry of routes, without a wildcard, and give that an operation of its own. "
-                     "A new operation has new keys, so change it only once the route's retries have ended and its doubts are resolved")
+                     "A new operation has new keys, so change it only once the route's retries have ended "
+                     "and its doubts are resolved")
 _NOT_INHERITED_BY_WEBHOOKS: Final = (*NOT_FOR_WEBHOOKS, "key_from", "first_sent", "first_sent_from", "operation", "outcomes")
 
 

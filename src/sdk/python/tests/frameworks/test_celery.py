@@ -94,8 +94,13 @@ def test_a_task_whose_result_has_not_run_comes_again(app):
 
 def test_a_celery_that_acknowledges_at_the_time_limit_is_refused(app, monkeypatch):
     monkeypatch.setattr("celery.VERSION", (5, 5, 3))
+
+    @once()
+    def charge():
+        return 7
+
     with pytest.raises(ValueError, match="soft_time_limit"):
-        app.task(name="limited", time_limit=9, shared=False, lazy=False)(once()(lambda: 7))
+        app.task(time_limit=9, shared=False, lazy=False)(charge)
 
 
 def test_a_crash_or_a_time_limit_does_not_lose_the_task(app):
