@@ -38,6 +38,8 @@ EDITS = {
     'client = "127.0.0.1:7401"\n': 'client = "127.0.0.1:7401"\n\n[security]\nopen = true\n',
     # Something checks the signature of a webhook.
     'webhook = "stripe"\n': 'webhook = "stripe"\nverified_by_proxy = true\n',
+    # A claim that is left to lapse says that it has no mark.
+    '"operation": "batched", "key": "d",': '"operation": "batched", "key": "d", "mark": False,',
     # Go refuses a request that is nil.
     '"request-nil":        nil,': '"request-nil": json.RawMessage("null"),',
 }

@@ -11,6 +11,7 @@ from tempfile import TemporaryDirectory
 
 from . import LAST, PROGRAMS, Json
 from .callers import gateway
+from .breaks import upgraded
 from .cluster import serving, write_configs
 from .processes import environment, run
 
@@ -71,7 +72,8 @@ def members(program: Path, weaker: Sequence[str] = ()) -> set[str]:
         write_configs(directory, 1, "[security]\nopen = true\n")
         with serving(program, directory) as cluster, gateway(program, cluster) as port:
             env = cluster.env | {"GATEWAY": f"http://127.0.0.1:{port}"}
-            for case, answer in json.loads(run(sys.executable, PROGRAMS / "http_answers.py", env=env).stdout).items():
+            caller = upgraded((PROGRAMS / "http_answers.py").read_text())
+            for case, answer in json.loads(run(sys.executable, "-c", caller, env=env).stdout).items():
                 found.update(shape(f"http {case}\t", answer))
 
             scripts.mkdir()
