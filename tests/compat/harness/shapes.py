@@ -10,8 +10,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from . import LAST, PROGRAMS, Json
-from .callers import gateway
 from .breaks import upgraded
+from .callers import gateway
 from .cluster import serving, write_configs
 from .processes import environment, run
 
