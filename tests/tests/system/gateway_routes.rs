@@ -315,7 +315,7 @@ async fn other_keys(shop: &Shop) -> Result<()> {
     // Nor does another method, or a route that looks elsewhere first.
     for runs in [true, false] {
         shop.expect(("PUT /by/header", "x-request-id: r2\r\n", ""), 201, runs).await?;
-        shop.expect(("POST /by/header.json", "x-request-id: r3\r\n", ""), 201, runs).await?;
+        shop.expect(("POST /by-header.json", "x-request-id: r3\r\n", ""), 201, runs).await?;
         shop.expect(("POST /by/header", &key("h1"), ""), 201, runs).await?;
         shop.expect(("POST /by/json:id", &key("j2"), "{}"), 201, runs).await?;
     }
