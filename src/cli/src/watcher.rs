@@ -5,7 +5,8 @@
 //! ledger. A watcher that is dropped is killed first, and kills nothing.
 
 use crate::exit::Exit;
-use rustix::process::{Pid, Signal, getpgid, getsid, kill_process_group};
+use nix::unistd::{self, getpgid, getsid};
+use rustix::process::{Pid, Signal, kill_process_group};
 use std::io::{self, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Stdio};
@@ -66,14 +67,17 @@ fn kill(group: Pid) {
 }
 
 /// The groups of the processes that have a watcher's variable. A daemon has left the session, and is left alone.
+///
+/// A session or a group whose leader is outside this container has the id 0, which nix can return and rustix cannot.
 fn groups_with_variable(watcher: u32) -> Vec<Pid> {
     let own = format!("{VARIABLE}={watcher}");
     let session = getsid(None).ok();
     let group = |entry: std::fs::DirEntry| {
-        let process = Pid::from_raw(entry.file_name().to_str()?.parse().ok()?)?;
+        let process = Some(unistd::Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));
         let environment = std::fs::read(entry.path().join("environ")).ok()?;
         environment.split(|byte| *byte == 0).find(|variable| *variable == own.as_bytes())?;
-        getpgid(Some(process)).ok().filter(|_| getsid(Some(process)).ok() == session)
+        let group = getpgid(process).ok().filter(|_| getsid(process).ok() == session)?;
+        Pid::from_raw(group.as_raw())
     };
     std::fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(group).collect()
 }

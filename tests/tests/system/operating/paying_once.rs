@@ -91,6 +91,26 @@ async fn a_command_that_fails_is_in_doubt_and_only_a_named_status_is_a_refusal()
     cluster.finish()
 }
 
+/// As under `docker exec`, the leaders of its session and of its group are outside, so the kernel gives both the id 0.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_command_is_ended_in_a_container_that_hides_its_session() -> Result<()> {
+    let cluster = start("").await?;
+    let container = "unshare --user --map-root-user --pid --fork --kill-child --mount-proc";
+    if shell(&cluster, &format!("{container} true")).await?.status != 0 {
+        hapax_tests::not_checked("`hapax run` in a container, since this process may not make namespaces");
+        return cluster.finish();
+    }
+
+    // The payer has a group of its own. `cat` ends when the payer does.
+    fs::write(cluster.path("payer"), "exec 3> alive; touch started; sleep 30; echo a >> ledger")?;
+    let command = "timeout 90 sh payer & until test -e started; do :; done; exit 28";
+    let inside = format!("mkfifo alive; cat alive & \"$0\" run pay a -- sh -c '{command}'; echo $?; wait");
+    fs::write(cluster.path("inside"), inside)?;
+    let ran = exits(&cluster, &format!("{container} sh -c '. ./inside' \"$0\""), 0).await?;
+    ensure!(ran.stdout == b"28\n" && ledger(&cluster)?.is_empty(), "{ran:?}");
+    cluster.finish()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_of_a_command_pays_after_its_run_was_killed_or_has_failed() -> Result<()> {
     let cluster = start("").await?;
