@@ -130,6 +130,9 @@ pub(in crate::regions) async fn sweep_page(
     let has_found = !commands.is_empty();
     if has_found {
         leaders::commit_here(region, replica, commands).await?;
+
+        // A child that was sealed off meanwhile lacks what the shard noted for itself, so each half must be asked.
+        leaders::check_slice(replica, &replica.state().applied.lock().split, number)?;
     }
     Ok((has_found, next))
 }
