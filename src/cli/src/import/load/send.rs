@@ -15,7 +15,7 @@ use futures_util::stream::FuturesOrdered;
 use hapax_client::{Client, Error};
 use hapax_core::portable::PortableState;
 use hapax_core::request::ImportAsk;
-use hapax_core::{Address, Ask, ErrorCode, LogTime, Operation, Portable, Reply, Request};
+use hapax_core::{Address, Ask, ErrorCode, LogTime, Operation, Portable, Reply, Request, StateKind};
 use indicatif::ProgressBar;
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
@@ -223,6 +223,10 @@ impl<'a> Sender<'a> {
             (Reply::Exists(found), Some(_)) if found.same => Counted::Repeated,
             (Reply::Exists(found), None) if found.same => Counted::AlreadyThere,
             (Reply::Exists(_), Some(it)) if !it.is_equal => unlike(address, it.of),
+            (Reply::Exists(found), _) if found.state == StateKind::Claimed => {
+                let why = format!("the key {} is running; import the row again after that", named(address));
+                Counted::Problem(Trouble::Differs, why)
+            }
             (Reply::Exists(found), _) => {
                 let why = format!(
                     "the key {} stays {} in the cluster, with another request, outcome or result",
