@@ -65,12 +65,6 @@ services:
       - node-3-security:/etc/hapax/security:ro
       - node-3-data:/var/lib/hapax
 
-  # Founds the cluster at the first `up`, and does nothing at later ones.
-  init:
-    <<: *admin
-    command: [init, --timeout=2m]
-    depends_on: [node-1, node-2, node-3]
-
   # The command line: docker compose run --rm hapax status
   hapax:
     <<: *admin
@@ -88,7 +82,7 @@ services:
       - ./gateway.toml:/etc/hapax/gateway.toml:ro,z
       - gateway-security:/etc/hapax/security:ro
     depends_on:
-      init: {condition: service_completed_successfully}
+      certificates: {condition: service_completed_successfully}
       shop: {condition: service_started}
 
   shop:

@@ -56,6 +56,7 @@ class Compose(unittest.TestCase):
 
     def test_down_and_up_keep_the_records(self):
         self.compose("up", "--detach")
+        self.compose("run", "--rm", "hapax", "init", "--timeout", "2m")
         receipt, _ = until("the shop answers", lambda: charge("order-1"))
         self.assertEqual(charge("order-1"), (receipt, "true"))
         self.assertEqual(self.compose("logs", "shop").count("charged"), 1)
@@ -66,9 +67,14 @@ class Compose(unittest.TestCase):
 
         self.compose("down")
         self.compose("up", "--detach")
-        self.assertIn("already founded", self.compose("logs", "init"))
         self.assertEqual(until("the shop answers", lambda: charge("order-1")), (receipt, "true"))
         self.assertNotIn("charged", self.compose("logs", "shop"))
+
+        # Nothing but an operator founds a cluster on empty volumes.
+        self.compose("down")
+        podman("volume", "rm", *(f"hapax_node-{number}-data" for number in (1, 2, 3)))
+        self.compose("up", "--detach")
+        self.assertRegex(self.compose("run", "--rm", "hapax", "init", "--timeout", "2m"), "^founded")
 
     def test_a_route_is_handed_over_and_fails_over(self):
         def ask(region, *arguments):
@@ -81,6 +87,8 @@ class Compose(unittest.TestCase):
             return ask(region, "region", "status")["routes"][0]
 
         self.compose("up", "--detach", folder="compose/regions")
+        for region in ["eu", "us", "ap"]:
+            self.compose("run", "--rm", f"hapax-{region}", "init", "--timeout", "2m", folder="compose/regions")
         until("the route is added", lambda: ask("eu", "region", "route", "add", "*", "--standby=us", "--witness=ap"))
         until("the route is handed over", lambda: ask("eu", "region", "handover", "*", "--to=us"))
         self.assertEqual(route("us")["role"], "home")

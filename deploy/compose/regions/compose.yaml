@@ -26,11 +26,6 @@ x-admin: &admin
   command: [region, status]
   healthcheck: {disable: true}
 
-x-init: &init
-  <<: *hapax
-  command: [init, --timeout=2m]
-  healthcheck: {disable: true}
-
 x-done: &done
   condition: service_completed_successfully
 
@@ -117,23 +112,6 @@ services:
       - ap-security:/etc/hapax/security:ro
       - ap-data:/var/lib/hapax
     depends_on: {ap-trusts-eu: *done, ap-trusts-us: *done}
-
-  # Each founds its cluster at the first `up`, and does nothing at later ones.
-  eu-init:
-    <<: *init
-    environment: {HAPAX_CLUSTER: "eu:7401", HAPAX_SECURITY_DIR: /security}
-    volumes: [eu-admin:/security:ro]
-    depends_on: [eu]
-  us-init:
-    <<: *init
-    environment: {HAPAX_CLUSTER: "us:7401", HAPAX_SECURITY_DIR: /security}
-    volumes: [us-admin:/security:ro]
-    depends_on: [us]
-  ap-init:
-    <<: *init
-    environment: {HAPAX_CLUSTER: "ap:7401", HAPAX_SECURITY_DIR: /security}
-    volumes: [ap-admin:/security:ro]
-    depends_on: [ap]
 
   # The command line in each region: docker compose run --rm hapax-eu region status
   hapax-eu:
