@@ -147,6 +147,7 @@ async fn work(plan: &Plan, load: &Load) {
         lanes: 2,
         live_keys: plan.live_keys,
         pause: Duration::from_millis(plan.pause_ms),
+        has_plain_claims: !plan.begins_old,
         ..Settings::simulated()
     };
     load.busy.set(load.busy.get() + 1);

@@ -47,7 +47,7 @@ pub(super) fn claim(key: &Key, fingerprint: Fingerprint, rng: &mut Rng) -> Claim
         value: Money::new(1234, *b"EUR").ok().filter(|_| rng.chance(500)),
         revision,
         mark: false,
-        resumable: true,
+        resumable: !(key.has_plain_claims && rng.chance(250)),
         dated: None,
         is_lasting: false,
     }

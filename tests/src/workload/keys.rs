@@ -40,6 +40,7 @@ pub(super) struct Key {
     pub(super) address: Address,
     number: u64,
     is_entity: bool,
+    pub(super) has_plain_claims: bool,
     /// The highest revision that was drawn for it.
     newest: AtomicU64,
     /// Workers that act on it now.
@@ -84,14 +85,29 @@ pub(super) fn recall<T: Clone>(items: &VecDeque<T>, rng: &mut Rng) -> Option<T> 
 }
 
 impl Key {
-    fn new(number: u64, family: usize, tenant: &str, operation: &str, rng: &mut Rng) -> Option<Self> {
+    fn new(
+        number: u64,
+        family: usize,
+        tenant: &str,
+        operation: &str,
+        has_plain_claims: bool,
+        rng: &mut Rng,
+    ) -> Option<Self> {
         let tenant = Tenant::new(format!("{}/{tenant}", FAMILIES[family].name)).ok()?;
         let operation = Operation::new(operation).ok()?;
         let address = Address::new(&tenant, &operation, &KeyBytes::new(key_bytes(number)).ok()?);
         let known = Known { acts_left: rng.between(ACTS.0, ACTS.1), ..Known::default() };
         let is_entity = rng.chance(ENTITIES);
         let newest = AtomicU64::new(*rng.pick(&FIRST_REVISIONS)?);
-        Some(Self { address, number, is_entity, newest, busy: AtomicU32::new(0), known: Mutex::new(known) })
+        Some(Self {
+            address,
+            number,
+            is_entity,
+            has_plain_claims,
+            newest,
+            busy: AtomicU32::new(0),
+            known: Mutex::new(known),
+        })
     }
 
     /// Notes that somebody acts on it, until what is returned is dropped; nothing while enough others do.
@@ -153,14 +169,16 @@ pub(super) struct Keys {
     live: Vec<Mutex<Arc<Key>>>,
     retired: Mutex<VecDeque<Arc<Key>>>,
     next: AtomicU64,
+    has_plain_claims: bool,
 }
 
 impl Keys {
-    /// So many live keys.
-    pub(super) fn new(live: usize, recorder: Arc<Recorder>, rng: &mut Rng) -> Self {
+    /// The first live keys.
+    pub(super) fn new(settings: &super::Settings, recorder: Arc<Recorder>, rng: &mut Rng) -> Self {
         let (retired, next) = (Mutex::default(), AtomicU64::new(0));
-        let mut keys = Self { recorder, live: Vec::new(), retired, next };
-        while keys.live.len() < live.max(2) {
+        let mut keys =
+            Self { recorder, live: Vec::new(), retired, next, has_plain_claims: settings.has_plain_claims };
+        while keys.live.len() < settings.live_keys.max(2) {
             let fresh = keys.fresh(rng).into_iter().map(Mutex::new);
             keys.live.extend(fresh);
         }
@@ -174,7 +192,9 @@ impl Keys {
             FAMILIES.iter().enumerate().map(|(i, family)| (family.weight, i)).collect();
         let family = rng.weighted(&weights).unwrap_or_default();
         let operation = OPERATIONS[rng.index(OPERATIONS.len())];
-        let made = TENANTS.iter().filter_map(|tenant| Key::new(number, family, tenant, operation, rng));
+        let made = TENANTS
+            .iter()
+            .filter_map(|tenant| Key::new(number, family, tenant, operation, self.has_plain_claims, rng));
         made.map(Arc::new).collect()
     }
 

@@ -30,6 +30,8 @@ pub struct Settings {
     pub pause: Duration,
     /// The largest result, bytes.
     pub largest_result: u64,
+    /// Whether some claims say nothing about the mark. During an upgrade, a history cannot show how those lapse.
+    pub has_plain_claims: bool,
 }
 
 impl Settings {
@@ -43,6 +45,7 @@ impl Settings {
             live_keys: 96,
             pause: Duration::ZERO,
             largest_result: 200 * 1024,
+            has_plain_claims: true,
         }
     }
 
@@ -56,6 +59,7 @@ impl Settings {
             live_keys: 24,
             pause: Duration::from_millis(60),
             largest_result: 16 * 1024,
+            has_plain_claims: true,
         }
     }
 }
@@ -130,7 +134,7 @@ impl Workload {
         recorder: Arc<Recorder>,
     ) -> Self {
         let rng = &mut Rng::new(world.seed, u64::MAX);
-        let keys = Arc::new(Keys::new(settings.live_keys, Arc::clone(&recorder), rng));
+        let keys = Arc::new(Keys::new(&settings, Arc::clone(&recorder), rng));
         let routes = Arc::new(Routes::new(&targets));
         let shared = Arc::new(Shared {
             world,

@@ -103,6 +103,9 @@ pub struct Claim {
     /// Set the no-return mark with the grant of a first attempt.
     #[serde(default, skip_serializing_if = "is_false")]
     pub mark: bool,
+    /// It neither sets the mark nor says that its holder will, so a missing mark proves nothing.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub is_plain: bool,
 }
 
 /// The digest of one named field of a request.

@@ -1,6 +1,6 @@
 //! What time alone does.
 
-use super::cell::{Cause, Record, Stage};
+use super::cell::{Cause, Origin, Record, Stage};
 use super::{After, Cell, Instant, Model};
 use crate::history::OnLapse;
 
@@ -57,6 +57,14 @@ impl<'h> Model<'h> {
         }
     }
 
+    /// What the lapse of a record's claim leads to.
+    pub(super) fn on_lapse(&self, record: &Record<'h>) -> OnLapse {
+        match (self.policy.on_lapse, record.origin) {
+            (OnLapse::TakeoverUnlessMarked, Origin::Claim(claim)) if claim.is_plain => OnLapse::AlwaysInDoubt,
+            (on_lapse, _) => on_lapse,
+        }
+    }
+
     fn settle_claimed(
         &self,
         cell: Cell<'h>,
@@ -75,7 +83,7 @@ impl<'h> Model<'h> {
             out.push((cell.with(Record { stage, ..record }), now));
         }
         let Some((now, since)) = passing.passed else { return };
-        let in_doubt = match self.policy.on_lapse {
+        let in_doubt = match self.on_lapse(&record) {
             OnLapse::TakeoverUnlessMarked => marked,
             OnLapse::AlwaysInDoubt => true,
             OnLapse::AlwaysTakeover => false,

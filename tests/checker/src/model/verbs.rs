@@ -329,7 +329,7 @@ impl<'h> Model<'h> {
 
     /// Whether it is in doubt, or would lapse into doubt.
     fn is_doubtful(&self, record: &Record<'h>) -> bool {
-        match (record.stage, self.policy.on_lapse) {
+        match (record.stage, self.on_lapse(record)) {
             (Stage::InDoubt { .. }, _) | (Stage::Claimed { .. }, OnLapse::AlwaysInDoubt) => true,
             (Stage::Claimed { marked, .. }, OnLapse::TakeoverUnlessMarked) => marked,
             _ => false,

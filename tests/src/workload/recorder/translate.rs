@@ -35,6 +35,7 @@ pub(super) fn call(asked: &Ask) -> to::Call {
             revision: ask.revision.map(Revision::number),
             expect: ask.revision.and_then(Revision::expect),
             mark: ask.mark,
+            is_plain: !ask.mark && !ask.resumable,
         })),
         Ask::Renew(ask) => to::Call::Renew(to::Renew {
             address,

@@ -27,6 +27,7 @@
 //!   `anew` from now on although its lease had lapsed.
 //! - `import STATE …` is explained in `imports.rs`; a view of its record says `imported`.
 //! - `claim n1 mark not_after N [waits]`: a marking claim; its grant says `marked`, or `untold` if the recorder lacks the field.
+//!   `plain`: a claim that says nothing about the mark.
 //!   `give_up n1`: its release by the nonce. `stranger`: by another principal. `old_nodes`: the run has some.
 //! - `executed [T1] [apart] [cancelled]`: an execution, whose work began under that token or never.
 //! - `splits F MAX`: founded with F shards, it may get MAX. `shard N`: who answers. `lift N`: a token is N entries higher.
@@ -311,6 +312,7 @@ impl Teller {
                     revision: number(words, "rev"),
                     expect: number(words, "expect"),
                     mark: words.contains(&"mark"),
+                    is_plain: words.contains(&"plain"),
                     wait_ms: if words.contains(&"waits") { 1000 } else { 0 },
                     ..Claim::default()
                 }))
