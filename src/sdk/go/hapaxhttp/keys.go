@@ -83,7 +83,7 @@ func (e *exchange) findKey() bool {
 		if !e.config.route.Required && key.header != defaultKeyHeader {
 			e.client.NotePlace(e.operation, "the optional key's header "+key.header, isPresent)
 		}
-		return isPresent
+		return isPresent || e.hasSpareKey()
 	case key.path != "":
 		e.address.Key = e.r.PathValue(key.path)
 	case key.find != nil:
@@ -91,7 +91,12 @@ func (e *exchange) findKey() bool {
 	default:
 		return true
 	}
-	return e.address.Key != ""
+	return e.address.Key != "" || e.hasSpareKey()
+}
+
+// hasSpareKey reports whether a node will take Idempotency-Key if the route's own key is absent. A client that sends it expects protection.
+func (e *exchange) hasSpareKey() bool {
+	return !e.route.Required && len(e.r.Header.Values(defaultKeyHeader)) > 0
 }
 
 // pathValues returns the parts of a key that are in the path. The node refuses a request that lacks one.

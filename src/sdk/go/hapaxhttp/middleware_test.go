@@ -183,7 +183,9 @@ func TestFunctionsAndHandlerAllReadTheBody(t *testing.T) {
 
 	none := KeyFunc(func(*http.Request, []byte) string { return "" })
 	testkit.Equal(t, post(protect(c, echo, none), "/", "order").Code, http.StatusBadRequest)
-	testkit.Equal(t, post(protect(c, echo, none, Required(false)), "/", "order").Body.String(), "order")
+	optional := protect(testkit.Client(t, hapax.Config{}), echo, none, Required(false))
+	testkit.Equal(t, post(optional, "/", "order").Body.String(), "order")
+	testkit.Equal(t, post(optional, "/", "order").Header().Get("Idempotent-Replayed"), "true") // by its Idempotency-Key
 }
 
 func TestBodiesThatOuterHandlersTouched(t *testing.T) {

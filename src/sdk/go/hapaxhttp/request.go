@@ -71,7 +71,7 @@ func methodOverrides(r *http.Request) []string {
 func (c *config) describe(r *http.Request, body []byte) wire.Body {
 	headers := headerPairs(r.Header, func(name string) bool {
 		return name == "content-type" || name == "content-encoding" || name == c.firstSentHeader || isOverride(name) ||
-			slices.Contains(c.key.headers, name) || slices.Contains(c.route.FingerprintHeaders, name) ||
+			name == defaultKeyHeader || slices.Contains(c.key.headers, name) || slices.Contains(c.route.FingerprintHeaders, name) ||
 			c.route.Secret != "" && slices.Contains(signatureHeaders, name)
 	})
 	if slices.Contains(c.route.FingerprintHeaders, "host") { // net/http moves it out of the header.

@@ -88,9 +88,9 @@ class Guard {
 
   /** Whether it covers a request that may have a key. @param {View} view @returns {boolean} */
   wouldClaim(view) {
-    const { key } = this.#settingsFor(view) ?? this.#settings;
-    if (key.place === "path") return this.#settingsFor(view) !== undefined && !this.#isExempt(view);
-    return !lacksKey(key, view) && this.covers(view);
+    const settings = this.#settingsFor(view) ?? this.#settings;
+    if (settings.key.place === "path") return this.#settingsFor(view) !== undefined && !this.#isExempt(view);
+    return !lacksKey(settings, view) && this.covers(view);
   }
 
   /** Undefined for a safe method that needs no key. @param {View} view @returns {Settings | undefined} */
@@ -122,8 +122,8 @@ class Guard {
 
   /** Whether `admit` may read the body. @param {View} view @returns {boolean} */
   needsBody(view) {
-    const { verify, key } = this.#settingsFor(view) ?? this.#settings;
-    return !this.#isUncheckedGrpc(view) && (verify !== undefined || !lacksKey(key, view));
+    const settings = this.#settingsFor(view) ?? this.#settings;
+    return !this.#isUncheckedGrpc(view) && (settings.verify !== undefined || !lacksKey(settings, view));
   }
 
   /** Notes that a handler gets this request. @param {object} request @param {Attempt} attempt @returns {void} */
@@ -161,7 +161,7 @@ class Guard {
     if (this.#isUncheckedGrpc(view)) return { answer: unprotectable() };
     const settings = this.#settingsFor(view) ?? this.#settings;
     const { client = defaultClient(), operation, route, key: source, value, label, first_sent, recovery, verify } = settings;
-    const isKeyless = lacksKey(source, view);
+    const isKeyless = lacksKey(settings, view);
     this.#reportUnseenHeader(isKeyless);
     if (isKeyless && (route.required !== false || !verify)) return withoutKey(settings);
 
@@ -179,9 +179,9 @@ class Guard {
     const members = { tenant, operation, route };
     if (source.find || source.place === "path") {
       const key = source.find ? await source.find(strictRequest(), body.bytes) : view.parameter(source.name);
-      if (isAbsent(key)) return withoutKey(settings);
+      if (isAbsent(key) && !hasSpareKey(settings, view)) return withoutKey(settings);
       if (types.isUint8Array(key)) Object.assign(members, { key: Buffer.from(key).toString("base64"), key_encoding: "base64" });
-      else members.key = textOfId("the key", key);
+      else if (!isAbsent(key)) members.key = textOfId("the key", key);
     }
     for (const [name, of] of Object.entries({ value, label })) {
       if (of) members[name] = (await of(view.request(), body.bytes)) ?? undefined;
@@ -221,10 +221,18 @@ class Guard {
   }
 }
 
-/** Whether the head of the request shows that it has no key. @param {Settings["key"]} key @param {View} view @returns {boolean} */
-function lacksKey({ place, name }, view) {
-  return place === "header" ? view.header(name).length === 0 : place === "path" && isAbsent(view.parameter(name));
+/** Whether the head of the request shows that it has no key. @param {Settings} settings @param {View} view @returns {boolean} */
+function lacksKey(settings, view) {
+  const { place, name } = settings.key;
+  const lacksOwn = place === "header" ? view.header(name).length === 0 : place === "path" && isAbsent(view.parameter(name));
+  return lacksOwn && !hasSpareKey(settings, view);
 }
+
+/**
+ * A client that sends `Idempotency-Key` expects protection, so a node takes it where an optional key is absent.
+ * @param {Settings} settings @param {View} view @returns {boolean}
+ */
+const hasSpareKey = ({ route }, view) => route.required === false && view.header("idempotency-key").length > 0;
 
 /** @param {Settings} settings @returns {Admission} */
 function withoutKey({ route, key }) {
@@ -236,7 +244,7 @@ function withoutKey({ route, key }) {
  * @param {Settings} settings @param {View} view @param {{ bytes: Buffer, isDecoded?: boolean }} body @returns {Answer}
  */
 function describe({ key, route }, view, { bytes, isDecoded }) {
-  const ofRoute = [...key.headers, ...(route.fingerprint_headers ?? []), ...firstSentHeaders(route.first_sent_from)];
+  const ofRoute = ["idempotency-key", ...key.headers, ...(route.fingerprint_headers ?? []), ...firstSentHeaders(route.first_sent_from)];
   const names = new Set(["content-type", "content-encoding", ...OVERRIDE_HEADERS, ...ofRoute, ...(route.secret ? SIGNATURE_HEADERS : [])]);
   if (isDecoded) names.delete("content-encoding");
 

@@ -21,6 +21,7 @@ from .claim import LEASE_MS, Claim
 from .execution import CALL_TIMEOUT_S, Execution
 from .head import Head
 from .holder import Holder
+from .key_from import DEFAULT_HEADER
 from .response import Headers, Response
 from .route import ONE_CALLER, Route, is_unstable
 
@@ -70,7 +71,13 @@ class Exchange(Holder):
     @property
     def _lacks_key(self) -> bool:
         source, name = self.route.key_source, self.route.key_name
-        return (source == "header" and not self._head.header(name)) or (source == "path" and self._parameters.get(name) is None)
+        lacks_own = not self._head.header(name) if source == "header" else source == "path" and self._parameters.get(name) is None
+        return lacks_own and not self._has_spare_key
+
+    @property
+    def _has_spare_key(self) -> bool:
+        """A client that sends `Idempotency-Key` expects protection, so a node takes it where an optional key is absent."""
+        return not self.route.required and bool(self._head.header(DEFAULT_HEADER))
 
     def admit(self, request: Any, body: Body, to_response: _ToResponse, finish: _lazy.Finish = _lazy.finish) -> Response | None:
         """The response to send instead of running the handler, if any. Raises what the application's functions raise."""
@@ -99,10 +106,11 @@ class Exchange(Holder):
 
         members: Answer = {"operation": route.operation, "lease_ms": LEASE_MS}
         if route.key_source in ("path", "function"):
-            key = finish(route.key_function(request, body))[0] if route.key_function else self._parameters[route.key_name]
-            if key is None:
+            key = finish(route.key_function(request, body))[0] if route.key_function else self._parameters.get(route.key_name)
+            if key is not None:
+                members.update(key=_encoded_key(key), key_encoding="base64")
+            elif not self._has_spare_key:
                 return refusals.no_key("key") if route.required else None
-            members.update(key=_encoded_key(key), key_encoding="base64")
         caller = None if route.caller is ONE_CALLER else finish(route.caller(request))[0]
         if is_unstable(caller):
             warn_once("requests are refused because `caller` returns a token that expires, or the default text of an object: "

@@ -113,7 +113,7 @@ class Route:
             self.rules["required"] = False
 
         of_rules = filter(None, [first_sent_header(self.rules), *self.rules.get("fingerprint_headers", ())])
-        names = ["content-type", "content-encoding", *OVERRIDE_HEADERS, *self.key_names("header"), *of_rules]
+        names = ["content-type", "content-encoding", DEFAULT_HEADER, *OVERRIDE_HEADERS, *self.key_names("header"), *of_rules]
         names += SIGNATURE_HEADERS if self.has_secret else ()
         #: The only headers of a request that a node sees.
         self.headers = tuple(dict.fromkeys(names))

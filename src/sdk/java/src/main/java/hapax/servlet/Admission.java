@@ -68,10 +68,13 @@ final class Admission {
             return hasKey ? new Respond(Refusals.UNPROTECTABLE) : new Pass(request);
         }
 
+        // A client that sends Idempotency-Key expects protection, so a node takes it where an optional key is absent.
+        boolean hasSpareKey = !route.needsKey() && request.getHeader(Route.DEFAULT_KEY.name()) != null;
         boolean lacksHeader = false;
         if (source instanceof KeySource.Header header) {
-            lacksHeader = request.getHeader(header.name()) == null;
-            route.noteKeyHeader(header, !lacksHeader);
+            boolean hasHeader = request.getHeader(header.name()) != null;
+            route.noteKeyHeader(header, hasHeader);
+            lacksHeader = !hasHeader && !hasSpareKey;
             if (lacksHeader && (route.needsKey() || route.verifier == null)) {
                 return withoutKey(header.name(), request);
             }
@@ -93,10 +96,11 @@ final class Admission {
         Key key = null;
         if (source instanceof KeySource.Variable || source instanceof KeySource.Computed) {
             String found = findKey();
-            if (found == null) {
+            if (found != null) {
+                key = Key.of(found);
+            } else if (!hasSpareKey) {
                 return withoutKey("key", view());
             }
-            key = Key.of(found);
         }
         String tenant = route.baseTenant();
         if (route.caller != Route.ONE_CALLER) {

@@ -55,7 +55,7 @@ final class ClaimMembers {
     }
 
     private static List<List<String>> headers(Route route, HttpServletRequest request) {
-        var names = new LinkedHashSet<>(List.of("content-type", "content-encoding"));
+        var names = new LinkedHashSet<>(List.of("content-type", "content-encoding", Route.DEFAULT_KEY.name()));
         names.addAll(Routes.OVERRIDE_HEADERS);
         names.addAll(route.fingerprintHeaders);
         route.firstSentHeader().ifPresent(names::add);

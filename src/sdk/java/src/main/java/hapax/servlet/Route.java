@@ -29,7 +29,7 @@ import java.util.stream.Stream;
 final class Route implements Cloneable {
     static final Function<HttpServletRequest, ?> ONE_CALLER = request -> null;
 
-    static final KeySource DEFAULT_KEY = new KeySource.Header("idempotency-key");
+    static final KeySource.Header DEFAULT_KEY = new KeySource.Header("idempotency-key");
     private static final Pattern PLAIN_CALLER = Pattern.compile("[a-z0-9._-]{1,63}");
     private static final List<String> DEFAULT_METHODS = List.of("POST", "PATCH");
     private static final List<String> SAFE_METHODS = List.of("GET", "HEAD", "OPTIONS", "TRACE", "");
