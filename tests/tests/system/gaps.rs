@@ -185,6 +185,29 @@ async fn a_declared_loss_opens_a_gap_and_no_token_repeats() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_open_gap_moves_with_the_replicas_to_a_node_that_joins_later() -> Result<()> {
+    let cluster = TestCluster::start(program!(), Spec::nodes(1).joining(1).shards(2)).await?;
+    let (client, bank) = (cluster.client().await?, Bank::default());
+    let earlier = dated_key(&client, 1);
+    cluster.command().succeeds(&["gap", "declare", "--reason", "snapshot"]).await?;
+
+    cluster.launch(1)?;
+    cluster.all_ready().await?;
+    cluster.command().succeeds(&["cluster", "set", "--replication", "1"]).await?;
+    cluster.command().succeeds(&["node", "drain", "node-1", "--timeout", "60s"]).await?;
+    for number in 0..8 {
+        bank.expect(&client, &format!("order-{number}"), "gap").await?;
+    }
+    bank.expect(&client, &earlier, "in_doubt").await?;
+
+    cluster.command().succeeds(&IMPORTED).await?;
+    for key in ["order-1", &earlier] {
+        bank.expect(&client, key, "fresh").await?;
+    }
+    cluster.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_restore_is_refused_while_the_old_cluster_answers() -> Result<()> {
     for spec in [Spec::nodes(1).shards(1), Spec::nodes(1).shards(1).secure()] {
         let old = TestCluster::start(program!(), spec).await?;
