@@ -71,7 +71,7 @@ pub use prepare_request::{Prepared, prepare_request};
 pub use prevented::Event;
 pub use quota::{QuotaLedger, QuotaLimits, Quotas};
 pub use read::{ReadAt, read_get, read_lost, read_verb};
-pub use record::{Lag, Record, Settled, State, ViewLevel};
+pub use record::{Ahead, Lag, Record, Settled, State, ViewLevel};
 pub use reply::{Answer, Basis, Reply, Witness};
 pub use request::{Ask, Request};
 pub use revision::{Revision, Revisions};

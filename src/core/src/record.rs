@@ -14,7 +14,7 @@ mod show;
 pub use ancestry::Ancestry;
 pub use expiry::Settled;
 pub use history::{History, Success};
-pub use lag::Lag;
+pub use lag::{Ahead, Lag};
 pub use show::ViewLevel;
 
 use crate::bytes::Blob;

@@ -1,8 +1,9 @@
-//! What a cluster writes while its log time is behind lasts as long in each place that it is copied to.
+//! What a cluster writes while its log time is behind lasts as long in each place that it is copied to. So does what is copied to
+//! one whose log time is ahead.
 
 use crate::backup::restored;
 use crate::charges::{charge, claim, complete, granted, keep, kept};
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use hapax_client::request::{CompleteAsk, GetAsk};
 use hapax_client::{ClaimReply, Client, GetReply, LogTime};
 use hapax_tests::{Spec, TestCluster, program};
@@ -17,6 +18,11 @@ const SMALL_LAG_MS: i64 = 4_900;
 /// Starts a faulty cluster of one node with its clock in the past, and then corrects that.
 pub(crate) async fn launch_behind(cluster: &TestCluster) -> Result<()> {
     launch_behind_by(cluster, LAG_MS).await
+}
+
+/// The same with its clock in the future.
+pub(crate) async fn launch_ahead(cluster: &TestCluster, by_ms: i64) -> Result<()> {
+    launch_behind_by(cluster, -by_ms).await
 }
 
 async fn launch_behind_by(cluster: &TestCluster, lag_ms: i64) -> Result<()> {
@@ -72,6 +78,60 @@ async fn an_export_has_its_deadlines_and_its_span_by_the_wall_clock() -> Result<
     new.command().succeeds(&["import", &file.display().to_string()]).await?;
     kept(&new.client().await?, "paid").await?;
     new.finish().and(old.finish())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_lasts_as_long_where_log_time_is_ahead() -> Result<()> {
+    let old = TestCluster::start(program!(), Spec::nodes(1).shards(1)).await?;
+    keep(&old.client().await?, "paid").await?;
+    let file = old.path("export.jsonl");
+    fs::write(&file, old.command().succeeds(&["export"]).await?.text())?;
+
+    let new = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).faulty())?;
+    launch_ahead(&new, LAG_MS).await?;
+    new.command().succeeds(&["import", &file.display().to_string()]).await?;
+    kept(&new.client().await?, "paid").await?;
+    new.finish().and(old.finish())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_child_keeps_the_lag_of_its_parent_through_a_power_cut_after_its_first_answer() -> Result<()> {
+    // More than the retention, and less than a cold start may jump.
+    let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).faulty())?;
+    launch_behind_by(&cluster, 3 * 86_400_000).await?;
+    let (client, keys) = (cluster.client().await?, Vec::from_iter((0..16).map(|number| number.to_string())));
+    for key in &keys {
+        keep(&client, key).await?;
+    }
+
+    let child_answers = async {
+        for key in keys.iter().cycle() {
+            if client.claim(claim(&charge(key)?)).await?.witness.is_some_and(|witness| witness.shard == 1) {
+                break;
+            }
+        }
+        cluster.kill(0)
+    };
+    let command = cluster.command();
+    let ordered = async {
+        command.succeeds(&["cluster", "set", "--shards", "2"]).await?;
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        bail!("the child has not answered")
+    };
+    tokio::select! {
+        killed = child_answers => killed?,
+        failed = ordered => return failed,
+    };
+
+    let clocks = cluster.data_dir(0).join("clocks");
+    clocks.exists().then(|| fs::remove_file(clocks)).transpose()?;
+    cluster.launch(0)?;
+    cluster.ready(0).await?;
+    let client = cluster.client().await?;
+    for key in &keys {
+        kept(&client, key).await?;
+    }
+    cluster.finish()
 }
 
 /// A cluster with a small lag, and a result that expires before it has caught up.

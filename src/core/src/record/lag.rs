@@ -1,6 +1,6 @@
-//! Records that leave a shard whose log time is behind the wall clocks.
+//! Records that leave a shard whose log time is behind the wall clocks, or enter one whose log time is ahead.
 //!
-//! Such a shard dates its deadlines in the past, and any other would end them early by its lag.
+//! The first dates its deadlines in the past, and any other would end them early by its lag. The second would end all that it gets early.
 //!
 //! Contract: no deadline moves back, and none comes before the moment at which the shard itself would reach it. The times of past
 //! events stay, unless a deadline or the age of a doubt counts from them.
@@ -56,7 +56,23 @@ impl Lag {
     }
 }
 
+/// How far a shard's log time is ahead of the wall clocks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Ahead {
+    /// What the wall clocks show.
+    pub wall_ms: u64,
+    /// Its log time minus that; 0 if it is not ahead.
+    pub ms: u64,
+}
+
 impl Record {
+    /// This record, whose deadlines are by the wall clocks, with them by the log time of a shard.
+    #[must_use]
+    pub fn by_log_time(self, ahead: Ahead) -> Self {
+        // Seen from that shard, the wall clocks lag. They catch up faster than a shard does, so no deadline comes early.
+        self.by_wall_clock(Lag { now: LogTime(ahead.wall_ms), ms: ahead.ms })
+    }
+
     /// This record with its deadlines by the wall clocks.
     #[must_use]
     pub fn by_wall_clock(mut self, lag: Lag) -> Self {

@@ -1,7 +1,7 @@
 //! How far each shard's log time was behind the wall clocks when it was last known here, kept across reboots.
 //!
 //! The newest deadlines of such a shard are dated in the past, so a cold start must stay as far behind. The file `clocks.held`
-//! exists only once a shard has been held. It may overstate a lag, so that it is seldom written. While it understates one
+//! exists only once a shard has been held or split. It may overstate a lag, so that it is seldom written. While it understates one
 //! because it cannot be written, the shard's log must not grow: see [`HeldFile::ensure_saved`].
 
 use crate::base::atomic_file::Kind;

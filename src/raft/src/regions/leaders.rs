@@ -9,8 +9,9 @@ use crate::shard::serve::call::{QueuedCall, Work};
 use crate::shard::serve::scheduler::refusals::not_leader;
 use crate::shard::serve::stopwatch::Stopwatch;
 use futures_util::future::BoxFuture;
+use hapax_core::regions::RegionVerb;
 use hapax_core::split::{ShardSplit, Slice};
-use hapax_core::{Answer, Command, ErrorCode, Principal, QuotaLimits, Refusal, Reply, Verb};
+use hapax_core::{Answer, Command, ErrorCode, Principal, QuotaLimits, Record, Refusal, Reply, Verb};
 use hapax_host::env::aside;
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::Map;
@@ -161,7 +162,15 @@ pub(super) async fn commit_here(
     // One tenant may fill half of a queue, and several feeds share that.
     let part_max = (region.context().config.limits.queued_calls_per_shard / 8).max(1);
     let is_single = commands.len() == 1;
-    let mut commands = commands.into_iter().map(|command| Command { format, ..command });
+    let ahead = replica.state().ahead().unwrap_or_default();
+    let mut commands = commands.into_iter().map(|mut command| {
+        if let Verb::Region(RegionVerb::Merge(merge)) = &mut command.verb
+            && ahead.ms > 0
+        {
+            *merge.record = Record::clone(&merge.record).by_log_time(ahead);
+        }
+        Command { format, ..command }
+    });
     let mut replies = Vec::new();
     while commands.len() > 0 {
         let committed = commit_part(replica, commands.by_ref().take(part_max).collect(), &mut replies).await;

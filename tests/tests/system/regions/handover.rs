@@ -6,6 +6,7 @@ use crate::held_time;
 use anyhow::{Result, bail, ensure};
 use hapax_client::{ClaimReply, CompleteReply, LogTime};
 use hapax_core::Policy;
+use hapax_core::regions::RouteSettings;
 use hapax_core::regions::orders::RouteRole;
 use hapax_tests::regions::{AP, EU, NAMES, US, WITHIN, World, opposite};
 use hapax_tests::{program, until};
@@ -39,6 +40,24 @@ async fn what_a_home_has_written_while_its_log_time_was_held_lasts_as_long_in_th
     held_time::launch_behind(world.cluster(EU)).await?;
     world.launch_all().await?;
     world.add(manual()).await?;
+
+    held_time::write(&world.client(EU, WITHIN)?).await?;
+    world.insist(EU, handover(US)).await?;
+    ensure!(world.steady().await? == US);
+    held_time::check(&world.client(US, WITHIN)?).await?;
+    world.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_running_claim_lasts_as_long_in_a_new_home_whose_log_time_is_ahead() -> Result<()> {
+    let mut specs = specs(2);
+    specs[US] = specs[US].clone().faulty();
+    let world = World::prepare(program!(), specs, ROUND_TRIP).await?;
+
+    // By more than the lease, and less than the horizon.
+    held_time::launch_ahead(world.cluster(US), 1_200_000).await?;
+    world.launch_all().await?;
+    world.add(RouteSettings { horizon_ms: 3_600_000, ..manual() }).await?;
 
     held_time::write(&world.client(EU, WITHIN)?).await?;
     world.insist(EU, handover(US)).await?;

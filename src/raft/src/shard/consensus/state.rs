@@ -20,7 +20,7 @@ use hapax_core::prevented::Event;
 use hapax_core::regions::{Gap, KnownGaps, Losses, ShardRoutes};
 use hapax_core::split::ShardSplit;
 use hapax_core::{
-    Address, Change, Command, Lag, LogTime, Record, Reply, ShardState, State, Step, Verb, protect,
+    Address, Ahead, Change, Command, Lag, LogTime, Record, Reply, ShardState, State, Step, Verb, protect,
 };
 use hapax_host::env::Env;
 use hapax_host::stop::StopFlag;
@@ -152,12 +152,21 @@ impl ReplicaState {
     /// How far log time is behind the median wall clock, or without one behind this node's; absent until the clock is set.
     #[must_use]
     pub fn lag(&self) -> Option<Lag> {
+        self.times().map(|(now, wall_ms)| Lag { now, ms: wall_ms.saturating_sub(now.0) })
+    }
+
+    /// How far it is ahead of that clock.
+    #[must_use]
+    pub fn ahead(&self) -> Option<Ahead> {
+        self.times().map(|(now, wall_ms)| Ahead { wall_ms, ms: now.0.saturating_sub(wall_ms) })
+    }
+
+    fn times(&self) -> Option<(LogTime, u64)> {
         let wall_ms = self.median_wall_ms().unwrap_or_else(|| self.env.clock.wall_ms());
 
         // A copy is stamped: an idle shard slews only with its next stamp, and looking must not make one.
         let mut clock = self.clock.lock().clone();
-        let now = clock.stamp(self.env.clock.boot_ms(), Some(wall_ms))?;
-        Some(Lag { now, ms: wall_ms.saturating_sub(now.0) })
+        Some((clock.stamp(self.env.clock.boot_ms(), Some(wall_ms))?, wall_ms))
     }
 
     /// Saves the lag for a cold start; may wait for the disk. This node's clock alone does not lower it.
@@ -168,13 +177,19 @@ impl ReplicaState {
         }
     }
 
+    /// Saves that a child which is not open may have any lag; may wait for the disk. `Open` gives it that of its parent, and it
+    /// answers at once.
+    pub fn note_unknown_lag(&self) {
+        self.held.note(self.shard, u64::MAX);
+    }
+
     /// Updates the clock with a time from a leader, and logs when it is the first one. A new leader's lag is saved before any of
     /// its entries is acknowledged.
     pub fn update_clock(&self, take: impl FnOnce(&mut ShardClock)) {
         // P9 of splits.
         let is_unset = self.clock.lock().anchor().is_none();
         if is_unset && !self.applied.lock().split.is_open() {
-            return;
+            return self.note_unknown_lag();
         }
 
         let (is_first, is_new_leader) = {

@@ -151,6 +151,7 @@ async fn set_clock(
     // P9 of splits: a cold start could take a child far ahead of its parent.
     if !shard.applied.lock().split.is_open() {
         shard.clock.lock().unset();
+        shard.note_unknown_lag();
         return true;
     }
 
