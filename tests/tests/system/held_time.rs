@@ -6,7 +6,7 @@ use crate::charges::{charge, claim, complete, granted, keep, kept};
 use anyhow::{Context as _, Result, bail, ensure};
 use hapax_client::request::{CompleteAsk, GetAsk};
 use hapax_client::{ClaimReply, Client, GetReply, LogTime};
-use hapax_tests::{Spec, TestCluster, program};
+use hapax_tests::{Spec, TestCluster, program, until};
 use std::fs;
 use std::time::Duration;
 
@@ -99,6 +99,9 @@ async fn a_child_keeps_the_lag_of_its_parent_through_a_power_cut_after_its_first
     // More than the retention, and less than a cold start may jump.
     let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).faulty())?;
     launch_behind_by(&cluster, 3 * 86_400_000).await?;
+    let held = cluster.data_dir(0).join("clocks.held");
+    let is_noted = async || held.exists().then_some(()).ok_or_else(|| "there is no such file".to_owned());
+    until("the parent's lag on disk", Duration::from_secs(20), is_noted).await?;
     let (client, keys) = (cluster.client().await?, Vec::from_iter((0..16).map(|number| number.to_string())));
     for key in &keys {
         keep(&client, key).await?;
