@@ -116,20 +116,23 @@ async fn run(arguments: &Arguments, to: &Path) -> Result<u32> {
         upgrade.restart(i, start).await?;
     }
     upgrade.has_format(old_format).await?;
+
+    // The older command line takes backups as long as the hold lasts.
+    let saved = tempfile::tempdir()?;
+    let [backup, late] = ["backup", "late"].map(|name| saved.path().join(name).display().to_string());
+    upgrade.commands[0].succeeds(&["backup", &backup]).await?;
+    let backed_up = upgrade.completed.clone();
+
     upgrade.restart(2, Start::New).await?;
     upgrade.has_format(FORMAT).await?;
     upgrade.serves().await?;
     upgrade.replays_all().await.context("after the upgrade")?;
-
-    // The older command line still takes backups.
-    let saved = tempfile::tempdir()?;
-    let backup = saved.path().join("backup").display().to_string();
-    upgrade.commands[0].succeeds(&["backup", &backup]).await?;
+    upgrade.commands[0].fails(&["backup", &late], "a newer version of Hapax wrote these records").await?;
 
     let ledger = upgrade.load.end().await?;
     ledger.is_everywhere(&upgrade.cluster).await?;
     upgrade.cluster.finish()?;
-    restores(to, &backup, &upgrade.completed).await.context("a backup by the older program")?;
+    restores(to, &backup, &backed_up).await.context("a backup by the older program")?;
     Ok(ledger.keys())
 }
 
