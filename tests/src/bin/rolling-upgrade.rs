@@ -131,8 +131,11 @@ async fn run(arguments: &Arguments, to: &Path) -> Result<u32> {
 
     let ledger = upgrade.load.end().await?;
     ledger.is_everywhere(&upgrade.cluster).await?;
+
+    // While the old cluster holds its ports, from which the id is made.
+    let restored = TestCluster::prepare(to, Spec::nodes(1).shards(4))?;
     upgrade.cluster.finish()?;
-    restores(to, &backup, &backed_up).await.context("a backup by the older program")?;
+    restores(restored, &backup, &backed_up).await.context("a backup by the older program")?;
     Ok(ledger.keys())
 }
 
@@ -227,8 +230,7 @@ impl<'a> Upgrade<'a> {
 }
 
 /// Restores a backup of a cluster that has stopped. Each of the keys must replay.
-async fn restores(program: &Path, backup: &str, keys: &[String]) -> Result<()> {
-    let restored = TestCluster::prepare(program, Spec::nodes(1).shards(4))?;
+async fn restores(restored: TestCluster, backup: &str, keys: &[String]) -> Result<()> {
     let config = restored.config_file(0).display().to_string();
     restored.command().succeeds(&["restore", backup, "--config", &config]).await?;
     restored.launch_all()?;
