@@ -81,20 +81,6 @@ async fn an_export_has_its_deadlines_and_its_span_by_the_wall_clock() -> Result<
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_import_lasts_as_long_where_log_time_is_ahead() -> Result<()> {
-    let old = TestCluster::start(program!(), Spec::nodes(1).shards(1)).await?;
-    keep(&old.client().await?, "paid").await?;
-    let file = old.path("export.jsonl");
-    fs::write(&file, old.command().succeeds(&["export"]).await?.text())?;
-
-    let new = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).faulty())?;
-    launch_ahead(&new, LAG_MS).await?;
-    new.command().succeeds(&["import", &file.display().to_string()]).await?;
-    kept(&new.client().await?, "paid").await?;
-    new.finish().and(old.finish())
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_child_keeps_the_lag_of_its_parent_through_a_power_cut_after_its_first_answer() -> Result<()> {
     // More than the retention, and less than a cold start may jump.
     let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).faulty())?;

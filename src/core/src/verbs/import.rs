@@ -7,7 +7,7 @@
 use crate::command::Import;
 use crate::error::Invalid;
 use crate::outcome::OutcomeClass;
-use crate::record::{Ahead, History, Lag, Matching, OpenCause, Record, State};
+use crate::record::{History, Lag, Matching, OpenCause, Record, State};
 use crate::reply::{Exists, Reply};
 use crate::time::LogTime;
 use crate::transition::{Scene, Transition};
@@ -22,14 +22,8 @@ pub(crate) fn apply(import: &Import, scene: &Scene<'_>) -> Transition {
 }
 
 impl Import {
-    /// Moves a record from the wall clock back to a log time that is held, if it would otherwise count as in the future; or on
-    /// to one that is ahead.
-    pub fn allow_for(&mut self, lag: Lag, ahead: Ahead) {
-        // The jitter of clocks must not change an import's times.
-        if ahead.ms >= Lag::HELD_MIN_MS {
-            self.record = self.record.clone().by_log_time(ahead);
-        }
-
+    /// Moves a record from the wall clock back to a log time that is held, if it would otherwise count as in the future.
+    pub fn allow_for(&mut self, lag: Lag) {
         let ahead_ms = self.record.state.since().left_at(lag.now);
         if ahead_ms > AHEAD_MAX_MS / 2 {
             self.record = earlier(self.record.clone(), ahead_ms.min(lag.ms));

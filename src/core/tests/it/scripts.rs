@@ -117,8 +117,7 @@ impl Script {
                 claim.gaps =
                     Some(Box::new(KnownGaps { retention_max_ms: self.policy.retention_max_ms, ..known }));
             }
-            Verb::Import(import) => import
-                .allow_for(Lag { now: LogTime(self.now), ms: self.lag_ms }, hapax_core::Ahead::default()),
+            Verb::Import(import) => import.allow_for(Lag { now: LogTime(self.now), ms: self.lag_ms }),
             _ => {}
         }
         let batch = Batch { time: LogTime(self.now), commands: vec![command] };

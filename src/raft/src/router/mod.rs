@@ -356,9 +356,8 @@ impl Router {
                 }
             }
             Verb::Import(import) => {
-                if let Some((lag, ahead)) = replica().and_then(|it| it.state().lag().zip(it.state().ahead()))
-                {
-                    import.allow_for(lag, ahead);
+                if let Some(lag) = replica().and_then(|it| it.state().lag()) {
+                    import.allow_for(lag);
                 }
             }
             _ => {}
