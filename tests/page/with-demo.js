@@ -10,7 +10,7 @@ export const tests = {
     await tab.shows("#balance tbody", /demo-shop.*payments\.charge/);
     await tab.shows("#nodes .state", /^up\nup\nup$/);
     assert.equal((await tab.texts("#shards tbody tr")).length, 3);
-    assert.doesNotMatch(await tab.text("main"), /\b(NaN|null|Invalid)\b|(?<!order-)undefined|\[object/);
+    assert.doesNotMatch(await tab.text("main"), /\b(NaN|null|undefined|Invalid)\b|\[object/);
   },
 
   async "the constant key raises an alarm, which the keyboard opens"({ tab }) {

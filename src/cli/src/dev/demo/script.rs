@@ -114,7 +114,7 @@ pub(super) fn jobs(run: u32, tick: u64) -> Vec<Job> {
     if CONSTANT_KEY.contains(&at) {
         jobs.extend((0..CONSTANT_KEY_CLAIMS).map(|claim| {
             let amount = 500 + dice(run, tick, 3 + claim) % 20_000;
-            Job::Once(Order { line: CHARGES_IN_YEN, key: "order-undefined".to_owned(), amount })
+            Job::Once(Order { line: CHARGES_IN_YEN, key: "order-0".to_owned(), amount })
         }));
     }
     if STORM.contains(&at) {
@@ -169,7 +169,14 @@ mod tests {
     #[test]
     fn two_runs_share_only_the_keys_that_are_meant_to_repeat() {
         let keys = |run| orders(run, 0..CYCLE).into_iter().map(|it| it.key).collect::<BTreeSet<_>>();
-        assert_eq!(Vec::from_iter(&keys(1) & &keys(2)), [EXPLAINED_KEY, "order-undefined"]);
+        assert_eq!(Vec::from_iter(&keys(1) & &keys(2)), ["order-0", EXPLAINED_KEY]);
+    }
+
+    #[test]
+    fn a_node_takes_every_key() {
+        for order in orders(1, 0..CYCLE) {
+            assert!(!hapax_core::missing_id::lacks_id(order.key.as_bytes()), "{}", order.key);
+        }
     }
 
     #[test]
