@@ -28,7 +28,7 @@ const PROVOKED: [(&str, &[&str]); 13] = [
             "HapaxGatewayWithoutCluster",
         ],
     ),
-    ("misconfiguration", &["HapaxOpen", "HapaxSettingsDiffer", "HapaxAnomaly"]),
+    ("misconfiguration", &["HapaxSettingsDiffer", "HapaxAnomaly"]),
     ("stuck move", &["HapaxMoveStuck"]),
     ("stuck split", &["HapaxSplitStuck"]),
     ("second cluster", &["HapaxSecondCluster"]),
@@ -52,7 +52,11 @@ const PROVOKED: [(&str, &[&str]); 13] = [
 ];
 
 /// The alerts that only `tests.yml` covers, each with the reason.
-const ONLY_UNIT_TESTED: [(&str, &str); 5] = [
+const ONLY_UNIT_TESTED: [(&str, &str); 6] = [
+    (
+        "HapaxOpen",
+        "it clears only with TLS for all nodes and scrapes; one drill sees it fire, another sees it silent",
+    ),
     ("HapaxNotScraped", "it needs targets that service discovery removes"),
     ("HapaxNodesNotScraped", "the same"),
     (

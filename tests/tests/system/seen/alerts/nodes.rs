@@ -49,27 +49,23 @@ mod long {
     async fn one_node_is_open_has_other_policies_and_a_wrong_clock() -> Result<()> {
         let spec = Spec::nodes(3).shards(1).faulty().extra("[anomaly]\nminute_ms = 500");
         let cluster = TestCluster::start(program!(), spec).await?;
-        // Every node is open, so that alert is silent only for one that does not run.
-        cluster.stop(2).await?;
         let mut prometheus = Prometheus::start(&cluster, None).await?;
+        let open = r#"ALERTS{alertname="HapaxOpen", alertstate="firing", instance="node-3"}"#;
+        prometheus.all_hold(vec![open.to_owned()]).await?;
+
         let alerts = [
-            r#"HapaxOpen{instance="node-3"}"#,
             r#"HapaxSettingsDiffer{setting="policies"}"#,
             r#"HapaxAnomaly{instance="node-3", kind="clock"}"#,
         ];
         prometheus.silent(&alerts).await?;
         let usual = fs::read_to_string(cluster.config_file(2))?;
-        fs::write(cluster.config_file(2), format!("{usual}[policies.default]\nlease_ms = 11000\n"))?;
-        cluster.launch(2)?;
-        cluster.ready(2).await?;
+        restart(&cluster, 2, &format!("{usual}[policies.default]\nlease_ms = 11000\n")).await?;
         cluster.order_now(2, |orders| orders.clock.offset_ms = 3000).await?;
         prometheus.firing(&alerts).await?;
 
         cluster.order_now(2, |orders| orders.clock.offset_ms = 0).await?;
-        prometheus.silent(&alerts[2..]).await?;
-        restart(&cluster, 2, &usual).await?;
         prometheus.silent(&alerts[1..]).await?;
-        cluster.stop(2).await?;
+        restart(&cluster, 2, &usual).await?;
         prometheus.silent(&alerts).await?;
         prometheus.finish("misconfiguration").await?;
         cluster.finish()

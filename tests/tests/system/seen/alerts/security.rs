@@ -40,6 +40,7 @@ mod long {
         cluster.certificates()?.grant("")?;
         renew(&cluster, "365").await?;
         prometheus.silent(&alerts).await?;
+        prometheus.all_hold(vec![r#"absent(ALERTS{alertname="HapaxOpen"})"#.to_owned()]).await?;
         prometheus.finish("security").await?;
         cluster.finish()
     }
