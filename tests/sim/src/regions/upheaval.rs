@@ -36,8 +36,8 @@ impl Run {
         };
 
         self.pause(2_000)?;
-        for region in 0..2 {
-            ensure!(self.wait(|run| Ok(!run.accept_loss(region)))?, "a gap of {} stays open", NAMES[region]);
+        for (region, name) in NAMES.iter().enumerate().take(2) {
+            ensure!(self.wait(|run| Ok(!run.accept_loss(region)))?, "a gap of {name} stays open");
         }
         self.add_route(survivor)?;
         self.keep_results_of_lost_claims(survivor)?;
