@@ -65,6 +65,12 @@ impl<'h> Model<'h> {
         }
     }
 
+    /// A node of the last release cannot pass on that a claim is resumable, so a newer leader takes it for a plain one.
+    pub(super) fn may_have_become_plain(&self, record: &Record<'h>) -> bool {
+        let is_resumable = matches!(record.origin, Origin::Claim(claim) if !claim.mark);
+        self.has_old_nodes && is_resumable && self.policy.on_lapse == OnLapse::TakeoverUnlessMarked
+    }
+
     fn settle_claimed(
         &self,
         cell: Cell<'h>,
@@ -88,12 +94,14 @@ impl<'h> Model<'h> {
             OnLapse::AlwaysInDoubt => true,
             OnLapse::AlwaysTakeover => false,
         };
-        let stage = if in_doubt {
-            Stage::InDoubt { since, checkpoint, marked }
-        } else {
-            self.open(&record, Cause::Lapsed, since, checkpoint, marked)
-        };
-        self.settle(cell.with(Record { vouched: false, ..record.staged(stage) }), now, out);
+        let mut lapse_into =
+            |stage| self.settle(cell.with(Record { vouched: false, ..record.staged(stage) }), now, out);
+        if in_doubt || self.may_have_become_plain(&record) {
+            lapse_into(Stage::InDoubt { since, checkpoint, marked });
+        }
+        if !in_doubt {
+            lapse_into(self.open(&record, Cause::Lapsed, since, checkpoint, marked));
+        }
     }
 
     fn settle_open(
