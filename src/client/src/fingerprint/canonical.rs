@@ -8,6 +8,8 @@ use serde_json::{Map, Number, Value};
 const NESTING_DEPTH_MAX: usize = 128;
 /// The limit from which a double no longer distinguishes neighbouring integers (2^53).
 const EXACT_INTEGER_LIMIT: f64 = 9_007_199_254_740_992.0;
+pub(super) const OUT_OF_RANGE: Invalid =
+    Invalid { field: "body", why: "a number is outside the range of exact comparison" };
 
 /// The canonical form: no whitespace; object keys sorted by their UTF-16 code units; strings with
 /// the shortest escapes; numbers in one spelling (`1`, `1.0` and `1e0` are `1`, `-0` is `0`).
@@ -75,7 +77,7 @@ fn write_text(text: &str, out: &mut Vec<u8>) -> Result<(), Invalid> {
     serde_json::to_writer(out, text).map_err(|_| Invalid::new("body", "has no JSON form"))
 }
 
-fn write_number(number: &Number, out: &mut Vec<u8>) -> Result<(), Invalid> {
+pub(super) fn write_number(number: &Number, out: &mut Vec<u8>) -> Result<(), Invalid> {
     let text = if let Some(whole) = number.as_u64() {
         whole.to_string()
     } else if let Some(whole) = number.as_i64() {
@@ -91,7 +93,7 @@ fn write_number(number: &Number, out: &mut Vec<u8>) -> Result<(), Invalid> {
 fn write_double(double: f64) -> Result<String, Invalid> {
     // A literal beyond 64 bits arrives here as a double that stands for many of its neighbours.
     if !double.is_finite() || double.abs() >= EXACT_INTEGER_LIMIT {
-        return Err(Invalid::new("body", "a number is outside the range of exact comparison"));
+        return Err(OUT_OF_RANGE);
     }
     if double == 0.0 {
         return Ok("0".to_owned());
@@ -106,7 +108,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn form(text: &str) -> String {
-        let value = super::super::unique::parse(text.as_bytes()).expect("json");
+        let value = serde_json::from_str(text).expect("json");
         String::from_utf8(canonical(&value).expect("within the limits")).expect("utf-8")
     }
 

@@ -1,12 +1,9 @@
 //! Fingerprints over chosen fields of a JSON document.
 
-use super::canonical::canonical;
-use super::exact::Json;
-use super::{Digests, unique};
-use crate::digest::{hmac_sha256, sha256};
+use super::Digests;
+use super::document::{Document, object_of};
+use crate::digest::{hmac_sha256, sha256, sha256_of_parts};
 use hapax_core::{FieldDigest, Fields, Fingerprint, Invalid};
-use serde_json::Value;
-use std::collections::BTreeMap;
 
 /// A fingerprint with the digests of its fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -120,8 +117,13 @@ fn choose(text: &[u8], chosen: &[(&str, &str)]) -> Result<(Digests, Fields), Inv
     if chosen.is_empty() {
         return Err(Invalid::new("fields", "none is chosen"));
     }
-    let document = Json::parse(text)?;
-    let mut object = BTreeMap::new();
+
+    // Each field may cost a digest of the whole document.
+    Fields::new(
+        chosen.iter().map(|(name, _)| FieldDigest { name: (*name).to_owned(), digest: [0; 32] }).collect(),
+    )?;
+    let document = Document::exact(text)?;
+    let mut object = Vec::new();
     let mut digests = Vec::new();
     for (name, pointer) in chosen {
         if !pointer.is_empty() && !pointer.starts_with('/') {
@@ -132,25 +134,24 @@ fn choose(text: &[u8], chosen: &[(&str, &str)]) -> Result<(Digests, Fields), Inv
         }
         let value = document.pointer(pointer);
         // An absent field has the digest of no bytes; no value has an empty form.
-        let digest = sha256(&value.map(Json::canonical).unwrap_or_default());
+        let digest = sha256(value.map_or(&[], |value| value.0));
         digests.push(FieldDigest { name: (*name).to_owned(), digest });
-        if let Some(value) = value {
-            object.insert(name.as_bytes().to_vec(), value.clone());
-        }
+        object.extend(value.map(|value| (*name, value)));
     }
     let fields = Fields::new(digests)?;
     // After a typo or a changed schema, all requests would have one fingerprint and get each other's results.
     if object.is_empty() {
         return Err(Invalid::new("fields", "the request has none of them"));
     }
-    Ok((Digests::of(&Json::Object(object), || rounded_form(text, chosen)), fields))
+    let exact = sha256_of_parts(object_of(object));
+    Ok((Digests::of(exact, document, || rounded_digest(text, chosen)), fields))
 }
 
-fn rounded_form(text: &[u8], chosen: &[(&str, &str)]) -> Result<Vec<u8>, Invalid> {
-    let document = unique::parse(text)?;
-    let member =
-        |(name, pointer): &(&str, &str)| Some(((*name).to_owned(), document.pointer(pointer)?.clone()));
-    canonical(&Value::Object(chosen.iter().filter_map(member).collect()))
+fn rounded_digest(text: &[u8], chosen: &[(&str, &str)]) -> Result<[u8; 32], Invalid> {
+    let document = Document::rounded(text)?;
+    let present = chosen.iter().filter_map(|(name, pointer)| Some((*name, document.pointer(pointer)?)));
+    let members = present.map(|(name, value)| Ok((name, value.within_limits()?)));
+    Ok(sha256_of_parts(object_of(members.collect::<Result<_, Invalid>>()?)))
 }
 
 #[cfg(test)]

@@ -14,20 +14,19 @@
 
 mod canonical;
 mod decimal;
-pub(crate) mod exact;
+pub(crate) mod document;
 mod fields;
 mod finite;
+mod rewrite;
+mod strict;
 mod type_names;
-mod unique;
 
 pub use canonical::canonical;
 pub use fields::{Print, json_fields};
 pub(crate) use finite::is_finite;
-#[cfg(feature = "tower")]
-pub(crate) use unique::parse;
 
 use crate::digest::sha256;
-use exact::Json;
+use document::Document;
 use hapax_core::{Fields, Fingerprint, Invalid};
 use serde::Serialize;
 
@@ -62,8 +61,8 @@ pub fn json(text: &[u8]) -> Result<Fingerprint, Invalid> {
 }
 
 /// The canonical form of a JSON text, within the limits of [`canonical`].
-pub(crate) fn canonical_text(text: &[u8]) -> Result<Vec<u8>, Invalid> {
-    canonical(&unique::parse(text)?)
+fn canonical_text(text: &[u8]) -> Result<Vec<u8>, Invalid> {
+    Ok(Document::rounded(text)?.root().within_limits()?.0.to_vec())
 }
 
 /// Computes the fingerprint of a value's JSON, as [`json`] does, and a digest of the names of its types. So `Debit(5)` is not
@@ -105,14 +104,15 @@ struct Digests {
 
 impl Digests {
     fn of_text(text: &[u8]) -> Result<Self, Invalid> {
-        Ok(Self::of(&Json::parse(text)?, || canonical_text(text)))
+        let document = Document::exact(text)?;
+        Ok(Self::of(sha256(document.root().0), document, || Ok(sha256(&canonical_text(text)?))))
     }
 
-    /// A value beyond the limits of the rounded form has the exact one in its place.
-    fn of(value: &Json, rounded_form: impl FnOnce() -> Result<Vec<u8>, Invalid>) -> Self {
-        let exact = sha256(&value.canonical());
-        let rounded = value.may_round().then(rounded_form).and_then(Result::ok);
-        Self { rounded: rounded.map_or(exact, |form| sha256(&form)), exact }
+    /// Those of a part of a document. One beyond the limits of the rounded form has the exact one in its place.
+    fn of(exact: [u8; 32], document: Document, rounded: impl FnOnce() -> Result<[u8; 32], Invalid>) -> Self {
+        let may_round = document.may_round;
+        drop(document);
+        Self { rounded: may_round.then(rounded).and_then(Result::ok).unwrap_or(exact), exact }
     }
 
     /// The first form, which nodes and callers of every version compare.

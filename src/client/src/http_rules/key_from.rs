@@ -6,7 +6,7 @@
 use super::fingerprint::decoded_body;
 use super::problem::Problem;
 use super::{is_form, key, parameters};
-use crate::fingerprint::exact::Json;
+use crate::fingerprint::document::{Document, Json, Scalar};
 use hapax_core::Key;
 use http::HeaderName;
 use http::request::Parts;
@@ -243,7 +243,7 @@ fn adyen_parts(request: &Parts, body: &[u8]) -> Result<KeyFrom, &'static str> {
     if is_form(&request.headers) {
         return Ok(KeyFrom::all(ADYEN_PARTS.map(KeyFrom::form)));
     }
-    if Json::parse(body).is_ok_and(|document| document.pointer("/notificationItems/1").is_some()) {
+    if Document::exact(body).is_ok_and(|document| document.pointer("/notificationItems/1").is_some()) {
         return Err("is in a body with more than one event");
     }
     let member = |name| KeyFrom::json(&format!("/notificationItems/0/NotificationRequestItem/{name}"));
@@ -251,13 +251,12 @@ fn adyen_parts(request: &Parts, body: &[u8]) -> Result<KeyFrom, &'static str> {
 }
 
 fn in_json(body: &[u8], pointer: &str, role: Role) -> Result<Option<Vec<u8>>, &'static str> {
-    let document = Json::parse(body).map_err(|_| "is in a body that is not JSON, or repeats a name")?;
-    match document.pointer(pointer) {
-        None | Some(Json::Null) => Ok(None),
-        Some(Json::String(text)) => Ok(Some(text.clone())),
-        Some(Json::Number(number)) => Ok(Some(number.clone().into_bytes())),
-        Some(Json::Bool(it)) if role == Role::Part => Ok(Some(it.to_string().into_bytes())),
-        Some(_) => Err("is neither a string nor a number"),
+    let document = Document::exact(body).map_err(|_| "is in a body that is not JSON, or repeats a name")?;
+    match document.pointer(pointer).map_or(Some(Scalar::Null), Json::scalar) {
+        Some(Scalar::Null) => Ok(None),
+        Some(Scalar::StringOrNumber(text)) => Ok(Some(text)),
+        Some(Scalar::Bool(text)) if role == Role::Part => Ok(Some(text)),
+        _ => Err("is neither a string nor a number"),
     }
 }
 

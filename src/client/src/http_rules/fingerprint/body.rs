@@ -6,7 +6,7 @@
 
 use super::{BodyDigest, Chosen, Members, digest_of, first, multipart};
 use crate::digest::sha256;
-use crate::fingerprint::exact::Json;
+use crate::fingerprint::document::Document;
 use crate::http_rules::{Place, media_type, parameters};
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
@@ -54,7 +54,7 @@ pub(super) fn content_of(request: &Parts, body: &[u8], members: &Members, limit:
         Ok(decoded) => decoded,
         Err(why) => return as_whole(digest_of([b"encoded", &*first::lasting(request, body)]), why),
     };
-    let Ok(mut document) = Json::parse(&decoded) else {
+    let Ok(mut document) = Document::exact(&decoded) else {
         return as_whole(other(request, &decoded), "it is not JSON, repeats a name, or is nested too deep");
     };
     let places = places_in(&document, members);
@@ -62,22 +62,22 @@ pub(super) fn content_of(request: &Parts, body: &[u8], members: &Members, limit:
         Members::All => {}
         Members::Ignore(pointers) => pointers.iter().for_each(|pointer| document.remove(pointer)),
         Members::Only(pointers) => {
-            let of = |it: &String| (it.clone(), document.pointer(it).map(|value| sha256(&value.canonical())));
+            let of = |it: &String| (it.clone(), document.pointer(it).map(|value| sha256(value.0)));
             let members: Chosen = pointers.iter().map(of).collect();
             // Otherwise all requests without any chosen member would be the same.
             if members.values().all(Option::is_none) {
                 return Content {
                     places,
-                    ..as_whole(text(&document.canonical()), "it has none of the chosen members")
+                    ..as_whole(text(document.root().0), "it has none of the chosen members")
                 };
             }
             return Content { whole: digest_of([b"members"]), members, fallback: None, places };
         }
     }
-    Content { whole: text(&document.canonical()), members: absent, fallback: None, places }
+    Content { whole: text(document.root().0), members: absent, fallback: None, places }
 }
 
-fn places_in(document: &Json, members: &Members) -> Vec<Place> {
+fn places_in(document: &Document, members: &Members) -> Vec<Place> {
     let (option, pointers) = match members {
         Members::All => return Vec::new(),
         Members::Only(pointers) => ("only", pointers),

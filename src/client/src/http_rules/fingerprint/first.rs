@@ -6,12 +6,12 @@
 //! form, and the time in a gzip header. Headers do not count.
 
 use super::Members;
-use crate::fingerprint::{canonical, canonical_text, parse};
+use crate::digest::sha256_of_parts;
+use crate::fingerprint::document::{Document, object_of};
 use hapax_core::{Fingerprint, Invalid};
 use http::HeaderValue;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HOST};
 use http::request::Parts;
-use serde_json::{Map, Value};
 use std::borrow::Cow;
 
 /// The fingerprint of a request. Its form is frozen: a change would make every retry across an upgrade a mismatch.
@@ -28,11 +28,9 @@ pub(super) fn fingerprint_of(request: &Parts, body: &[u8], members: &Members) ->
     text.extend(without_port(host).to_ascii_lowercase());
     text.extend_from_slice(target.as_bytes());
     text.push(b'\n');
-    match form(body, members) {
-        Ok(form) => text.extend_from_slice(&form),
-        Err(_) => text.extend_from_slice(&lasting(request, body)),
-    }
-    crate::fingerprint::bytes(&text)
+    let digest = digest_with_json(&text, body, members)
+        .unwrap_or_else(|_| sha256_of_parts([&text[..], &lasting(request, body)]));
+    Fingerprint { algorithm: Fingerprint::ALGORITHM_SHA256_BYTES, digest }
 }
 
 /// Removes the port: some clients send `shop:443`, others `shop`.
@@ -85,39 +83,26 @@ fn without(body: &[u8], boundary: &[u8]) -> Vec<u8> {
     kept
 }
 
-fn form(body: &[u8], members: &Members) -> Result<Vec<u8>, Invalid> {
+/// The digest of `head` and of the rounded form of what counts of a body.
+fn digest_with_json(head: &[u8], body: &[u8], members: &Members) -> Result<[u8; 32], Invalid> {
+    let mut document = Document::rounded(body)?;
+    let mut chosen = Vec::new();
     match members {
-        Members::All => canonical_text(body),
+        Members::All => {}
+        Members::Ignore(pointers) => pointers.iter().for_each(|pointer| document.remove(pointer)),
         Members::Only(pointers) => {
-            let document = parse(body)?;
-            let chosen = pointers.iter().filter_map(|it| Some((it.clone(), document.pointer(it)?.clone())));
-            let chosen: Map<_, _> = chosen.collect();
-            // A body without any of the chosen members is compared as a whole; otherwise all such requests would be the
-            // same.
-            if chosen.is_empty() { canonical(&document) } else { canonical(&Value::Object(chosen)) }
-        }
-        Members::Ignore(pointers) => {
-            let mut document = parse(body)?;
-            pointers.iter().for_each(|pointer| remove(&mut document, pointer));
-            canonical(&document)
-        }
-    }
-}
-
-/// Removes a member of an object. An array element becomes null instead, so that the others keep their index.
-fn remove(document: &mut Value, pointer: &str) {
-    let Some((parent, name)) = pointer.rsplit_once('/') else { return };
-    match document.pointer_mut(parent) {
-        Some(Value::Object(members)) => {
-            members.remove(&name.replace("~1", "/").replace("~0", "~"));
-        }
-        Some(Value::Array(_)) => {
-            if let Some(element) = document.pointer_mut(pointer) {
-                *element = Value::Null;
+            for (pointer, value) in
+                pointers.iter().filter_map(|it| Some((it.as_str(), document.pointer(it)?)))
+            {
+                chosen.push((pointer, value.within_limits()?));
             }
         }
-        _ => {}
     }
+
+    // A body without any of the chosen members is compared as a whole; otherwise all such requests would be the same.
+    let form =
+        if chosen.is_empty() { vec![document.root().within_limits()?.0.into()] } else { object_of(chosen) };
+    Ok(sha256_of_parts([Cow::Borrowed(head)].into_iter().chain(form)))
 }
 
 #[cfg(test)]

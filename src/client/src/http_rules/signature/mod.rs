@@ -7,7 +7,7 @@ use super::fingerprint::{BodyDigest, host_as_sent, without_port};
 use super::webhook::Webhook;
 use super::{is_form, parameters};
 use crate::digest::sha256;
-use crate::fingerprint::exact::Json;
+use crate::fingerprint::document::{Document, Json, Scalar};
 use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine as _};
 use http::request::Parts;
 use ring::hmac::{self, HMAC_SHA1_FOR_LEGACY_USE_ONLY, HMAC_SHA256, Key};
@@ -150,7 +150,7 @@ impl Secret {
     fn adyen(&self, request: &Parts, body: &[u8]) -> Option<bool> {
         let event = match is_form(&request.headers) {
             true => AdyenEvent::Form(parameters::decode(body)),
-            false => AdyenEvent::Json(Json::parse(body).ok()?),
+            false => AdyenEvent::Json(Document::exact(body).ok()?),
         };
         let signed: Vec<Vec<u8>> = ADYEN_SIGNED.iter().map(|it| event.member(*it)).collect::<Option<_>>()?;
         Some(self.matches(&signed.join(&b':'), &from_base64(&event.member(ADYEN_SIGNATURE)?)?))
@@ -160,7 +160,7 @@ impl Secret {
 /// The body of a delivery from Adyen.
 enum AdyenEvent {
     Form(Vec<parameters::Parameter>),
-    Json(Json),
+    Json(Document),
 }
 
 impl AdyenEvent {
@@ -175,12 +175,11 @@ impl AdyenEvent {
             // The signature of one event does not vouch for a second.
             Self::Json(document) if document.pointer("/notificationItems/1").is_some() => None,
             Self::Json(document) => {
-                match document.pointer(&format!("/notificationItems/0/NotificationRequestItem/{pointer}")) {
-                    None | Some(Json::Null) => Some(Vec::new()),
-                    Some(Json::String(text)) => Some(text.clone()),
-                    Some(Json::Number(number)) => Some(number.clone().into_bytes()),
-                    Some(Json::Bool(it)) => Some(it.to_string().into_bytes()),
-                    Some(_) => None,
+                let value =
+                    document.pointer(&format!("/notificationItems/0/NotificationRequestItem/{pointer}"));
+                match value.map_or(Some(Scalar::Null), Json::scalar)? {
+                    Scalar::Null => Some(Vec::new()),
+                    Scalar::StringOrNumber(text) | Scalar::Bool(text) => Some(text),
                 }
             }
         }
