@@ -83,6 +83,8 @@ resources:
     cpu: "1"
     memory: 1Gi
 
+# For trials only: lets several nodes run on one machine, whose failure may then stop every shard.
+shareMachines: false
 # With `required`, a pod stays pending rather than crowd a zone, and Kubernetes nodes without a zone get none.
 spreadOverZones: preferred
 nodeSelector: {}
@@ -110,7 +112,7 @@ upgrade:
   hooks: true
   # An upgrade begins only when all nodes are ready, and fails after this time. Set "" to skip only this.
   waitForNodes: 2m
-  # A restarted node must be ready for this long before the next one stops.
+  # A restarted node must be ready for this long before the next one stops. Before Kubernetes 1.34, it must only have run for this long.
   minReadySeconds: 10
   # Refuses `kubectl scale` and autoscalers, which would stop nodes undrained. It needs the right to create cluster-wide policies.
   refuseScale: true

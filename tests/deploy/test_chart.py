@@ -21,6 +21,8 @@ HOST = f"hapax-0.{DOMAIN}"
 VALUES = {
     "image": {"repository": "localhost/hapax"},
     "shards": 3,
+    # It grows to more nodes than there are machines.
+    "shareMachines": True,
     "certificates": {"from": "secrets"},
     "clients": {"payments": {"caller": ["default:payments.*"]}},
     "upgrade": {"minReadySeconds": 1},
@@ -48,6 +50,7 @@ class Chart(unittest.TestCase):
     def test_the_life_of_a_cluster(self):
         steps = [
             self.every_part_is_accepted,
+            self.no_two_nodes_share_a_machine,
             self.install_in_any_order,
             self.refuse_unsafe_changes,
             self.update_one_at_a_time,
@@ -115,6 +118,21 @@ class Chart(unittest.TestCase):
         for kind in ["statefulset", "certificate", "servicemonitor", "prometheusrule", "networkpolicy", "cronjob", "deployment"]:
             self.assertRegex(applied, f"(?m)^{kind}[.]")
         kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted")
+
+    def no_two_nodes_share_a_machine(self):
+        def nodes(version):
+            values = [f"--values={self.home}/values.json", f"--set-string=clusterId={self.id}", "--set=shareMachines=false"]
+            made = run("helm", "template", "hapax", self.chart, *values, f"--kube-version={version}", "-s", "templates/nodes.yaml")
+            parts = [it for it in made.split("\n---\n") if "kind: StatefulSet" in it]
+            return json.loads(kubectl("apply", "--dry-run=server", "--filename=-", "--output=json", input=parts[0]))
+
+        template = nodes("1.33.0")["spec"]["template"]
+        (apart,) = template["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+        self.assertEqual(apart["topologyKey"], "kubernetes.io/hostname")
+        self.assertLessEqual(apart["labelSelector"]["matchLabels"].items(), template["metadata"]["labels"].items())
+        for version, delay in [("1.33.0", 1), ("1.34.0", None)]:
+            probe = nodes(version)["spec"]["template"]["spec"]["containers"][0]["readinessProbe"]
+            self.assertEqual(probe.get("initialDelaySeconds"), delay, version)
 
     def install_in_any_order(self):
         self.issue_certificates()

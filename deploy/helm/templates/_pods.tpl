@@ -67,6 +67,18 @@ topologySpreadConstraints:
   {{- end }}
 {{- end }}
 
+{{/* The value `affinity`, and a machine of its own for each node: a spread leaves out cordoned machines, so a drain would pair them. */}}
+{{- define "hapax.nodeAffinity" -}}
+{{- $affinity := deepCopy .Values.affinity }}
+{{- if not .Values.shareMachines }}
+{{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "hapax.selector" (list . "node") | fromYaml)) }}
+{{- $anti := $affinity.podAntiAffinity | default dict }}
+{{- $key := "requiredDuringSchedulingIgnoredDuringExecution" }}
+{{- $_ := set $affinity "podAntiAffinity" (set $anti $key (append (get $anti $key | default list) $apart)) }}
+{{- end }}
+{{- toYaml $affinity }}
+{{- end }}
+
 {{/* The volume `client`, with a client's certificate. Takes (list $ CLIENT). */}}
 {{- define "hapax.clientVolume" -}}
 - name: client

@@ -42,7 +42,7 @@ spec:
     spec:
       {{- include "hapax.pod" . | nindent 6 }}
       {{- include "hapax.spread" (list . "node") | nindent 6 }}
-      {{- with .Values.affinity }}
+      {{- with include "hapax.nodeAffinity" . | fromYaml }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
       terminationGracePeriodSeconds: 60
@@ -81,6 +81,10 @@ spec:
           # Paces rolling updates and evictions. It does not steer traffic: see the Services.
           readinessProbe:
             httpGet: {path: /readyz, port: monitor, scheme: HTTPS}
+            {{- if semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version }}
+            # These versions ignore minReadySeconds when they update parallel pods.
+            initialDelaySeconds: {{ int .Values.upgrade.minReadySeconds }}
+            {{- end }}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
