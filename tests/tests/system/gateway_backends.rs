@@ -39,11 +39,13 @@ impl Backend {
     async fn serve(&self, mut stream: TcpStream) -> Result<()> {
         let request = read_until(&mut stream, "\r\n\r\n").await?;
         self.requests.fetch_add(1, Ordering::SeqCst);
+        let many = format!("HTTP/1.1 200 OK\r\n{}content-length: 2\r\n\r\nok", "x-a: 1\r\n".repeat(300));
         let answer = match request.split(' ').nth(1).context("no path")? {
             "/early" => {
                 "HTTP/1.1 103 Early Hints\r\nlink: </a>\r\n\r\nHTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok"
             }
             "/head" => "HTTP/1.1 200 OK\r\ncontent-length: 1000\r\nx-seen: yes\r\n\r\n",
+            "/many" => &many,
             "/old" => "HTTP/1.0 200 OK\r\n\r\nuntil the end",
             "/trailers" => {
                 "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\ntrailer: x-sum\r\n\r\n\
@@ -145,6 +147,40 @@ async fn what_needs_no_protection_passes_as_it_is_and_the_rest_is_in_doubt_when_
         ensure!((found - count).abs() < 0.5, "{outcome}: {found} instead of {count}");
     }
     ensure!(gateway.stop().await?.success(), "{}", gateway.tail());
+    cluster.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hundreds_of_headers_pass_and_the_idle_limit_is_a_setting() -> Result<()> {
+    let cluster = TestCluster::start(program!(), Spec::nodes(1)).await?;
+    let ((_backend, at), ports) = (Backend::open().await?, Ports::take()?);
+    let config = format!("backend = \"http://{at}\"\ncluster = \"{}\"\ncaller = \"one\"\n", cluster.seeds());
+    let [listen, metrics] = [0, 1].map(|it| format!("127.0.0.1:{}", ports.base() + it));
+    let start = async |more: &str| {
+        Gateway::start(
+            cluster.program(),
+            &cluster.path("gateway"),
+            listen.clone(),
+            metrics.clone(),
+            &(config.clone() + more),
+        )
+        .await
+    };
+
+    let mut gateway = start("").await?;
+    let headers = format!("idempotency-key: many\r\ncontent-length: 0\r\n{}", "x-b: 1\r\n".repeat(300));
+    for (line, headers) in [("GET /many", ""), ("POST /many", &headers)] {
+        let answer = ask(gateway.at(), line, headers).await?;
+        ensure!(
+            answer.starts_with("HTTP/1.1 200") && answer.matches("x-a: 1").count() == 300,
+            "{answer:.300}"
+        );
+    }
+    gateway.stop().await?;
+
+    // By default the connection would outlast the patience of this test.
+    let gateway = start("[limits]\nidle_ms = 1000").await?;
+    ensure!(exchange(gateway.at(), "GET /many HTTP/1.1\r\nhost: shop\r\n\r\n").await?.ends_with("ok"));
     cluster.finish()
 }
 

@@ -117,6 +117,9 @@ pub struct GatewayLimits {
     pub body_bytes: u64,
     /// The body of one protected request may have this size, in bytes: 1 to 1 GiB.
     pub request_bytes: u64,
+    /// The gateway closes a connection that brings no request for this long, in milliseconds: 1000 to 3600000. It must be longer
+    /// than a load balancer before the gateway keeps idle connections.
+    pub idle_ms: u64,
 }
 
 impl GatewayLimits {
@@ -128,7 +131,7 @@ impl GatewayLimits {
 
 impl Default for GatewayLimits {
     fn default() -> Self {
-        Self { connections: 10_000, body_bytes: 1 << 30, request_bytes: 1 << 20 }
+        Self { connections: 10_000, body_bytes: 1 << 30, request_bytes: 1 << 20, idle_ms: 75_000 }
     }
 }
 
@@ -282,11 +285,12 @@ impl GatewayConfig {
             "can only be \"refuse\", since a request with a key must not run twice: remove it, and give what should pass \
              a route with key = \"ignored\"",
         );
-        let bounded: [(&str, u64, u64, u64); 8] = [
+        let bounded: [(&str, u64, u64, u64); 9] = [
             ("wait_ms", self.wait_ms, 0, WAIT_MS),
             ("answer_within_ms", self.answer_within_ms, 100, 3_600_000),
             ("give_up_ms", self.give_up_ms, self.answer_within_ms.min(86_400_000), 86_400_000),
             ("leave_ms", self.leave_ms, 0, 600_000),
+            ("limits.idle_ms", self.limits.idle_ms, 1_000, 3_600_000),
             ("drain_ms", self.drain_ms, 0, 3_600_000),
             ("limits.connections", self.limits.connections.into(), 1, 1_000_000),
             ("limits.body_bytes", self.limits.body_bytes, 2 << 20, 1 << 50),

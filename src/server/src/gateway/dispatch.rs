@@ -39,6 +39,8 @@ pub(super) struct Front {
     pub(super) metrics: Arc<GatewayMetrics>,
     /// Asks the longest-waiting connection to yield.
     pub(super) crowded: Notify,
+    /// The time limit for an idle client, and for the head of a request.
+    pub(super) idle: std::time::Duration,
 }
 
 impl Front {
@@ -63,6 +65,7 @@ impl Front {
             refusal: refusal.map_err(|why| anyhow!("refusal: {why}"))?,
             metrics: Arc::clone(metrics),
             crowded: Notify::new(),
+            idle: std::time::Duration::from_millis(config.limits.idle_ms),
         })
     }
 

@@ -23,6 +23,8 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tower_service::Service;
 
+/// The most headers of a request or an answer. An answer that cannot be read leaves its key in doubt.
+pub(super) const HEADERS_MAX: usize = 1_000;
 /// The time limit for connecting to the backend.
 const BACKEND_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Connections are reused only within this time. Backends close idle connections after some seconds; a request sent at
@@ -46,7 +48,10 @@ impl Proxy {
         connector.set_keepalive(Some(KEEPALIVE_INTERVAL));
         connector.set_keepalive_interval(Some(KEEPALIVE_INTERVAL));
         let mut builder = Client::builder(TokioExecutor::new());
-        builder.pool_timer(TokioTimer::new()).pool_idle_timeout(POOL_IDLE_TIMEOUT);
+        builder
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(POOL_IDLE_TIMEOUT)
+            .http1_max_headers(HEADERS_MAX);
         Self { client: builder.build(connector), backend }
     }
 

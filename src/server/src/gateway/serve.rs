@@ -20,8 +20,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{sleep, timeout};
 
-/// The time limit for idle clients, and for the head of a request.
-const CLIENT_IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+/// After this silence the kernel asks whether a client is still there.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(75);
 /// How long a client may read nothing of its answer, ms.
 const STALLED_READ_TIMEOUT_MS: u32 = 60_000;
 /// The maximum size of a request's head, bytes.
@@ -92,7 +92,7 @@ async fn serve(
         return;
     }
     let (kept, begun) = (Arc::clone(&slot), Arc::new(Notify::new()));
-    let crowded = Arc::clone(&front);
+    let (crowded, idle) = (Arc::clone(&front), front.idle);
     let has_begun = Arc::clone(&begun);
     let service = service_fn(move |request| {
         has_begun.notify_one();
@@ -100,7 +100,7 @@ async fn serve(
         async move { Ok::<_, Infallible>(front.answer(request, slot).await) }
     });
     let mut builder = Builder::new();
-    builder.timer(TokioTimer::new()).header_read_timeout(CLIENT_IDLE_TIMEOUT);
+    builder.timer(TokioTimer::new()).header_read_timeout(idle).max_headers(super::proxy::HEADERS_MAX);
     builder.max_header_size(HEAD_BYTES_MAX).max_buf_size(BUFFER_BYTES);
     let connection = builder.serve_connection(TokioIo::new(stream), service).with_upgrades();
     tokio::pin!(connection);
@@ -129,7 +129,7 @@ async fn serve(
 fn prepare(stream: &TcpStream) -> std::io::Result<()> {
     stream.set_nodelay(true)?;
     sockopt::set_socket_keepalive(stream, true)?;
-    sockopt::set_tcp_keepidle(stream, CLIENT_IDLE_TIMEOUT)?;
+    sockopt::set_tcp_keepidle(stream, KEEPALIVE_INTERVAL)?;
     sockopt::set_tcp_user_timeout(stream, STALLED_READ_TIMEOUT_MS)?;
     Ok(())
 }
