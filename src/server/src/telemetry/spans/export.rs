@@ -7,7 +7,9 @@ use super::queue::{Counts, Queue};
 use super::receiver::Receiver;
 use hapax_host::env::Env;
 use opentelemetry::{InstrumentationScope, KeyValue};
-use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
+use opentelemetry_proto::tonic::collector::trace::v1::{
+    ExportTracePartialSuccess, ExportTraceServiceRequest,
+};
 use opentelemetry_proto::transform::common::tonic::ResourceAttributesWithSchema;
 use opentelemetry_proto::transform::trace::tonic::group_spans_by_resource_and_scope;
 use opentelemetry_sdk::Resource;
@@ -89,7 +91,14 @@ impl Exporter {
         let sent = self.send(spans).await;
         let counts = &mut self.queue.lock().counts;
         match sent {
-            Ok(()) => counts.exported += count,
+            Ok(answer) => {
+                let rejected = u64::try_from(answer.rejected_spans).unwrap_or(0).min(count);
+                counts.exported += count - rejected;
+                counts.unsent += rejected;
+                if rejected > 0 {
+                    *last_error = Some(format!("the receiver rejected spans: {:.500}", answer.error_message));
+                }
+            }
             Err(error) => {
                 counts.unsent += count;
                 counts.failures += 1;
@@ -99,7 +108,7 @@ impl Exporter {
         has_more
     }
 
-    async fn send(&self, spans: Vec<SpanData>) -> Result<(), String> {
+    async fn send(&self, spans: Vec<SpanData>) -> Result<ExportTracePartialSuccess, String> {
         let resource_spans = group_spans_by_resource_and_scope(spans, &self.resource);
         let body = ExportTraceServiceRequest { resource_spans }.encode_to_vec();
         self.receiver.send(body).await.map_err(|error| error.to_string())

@@ -303,3 +303,29 @@ async fn a_bad_receiver_loses_spans_which_are_counted_and_delays_no_call() -> Re
     ensure!(cluster.stop(0).await?.success(), "a receiver that stalls does not keep a node from stopping");
     cluster.finish()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rejected_spans_count_as_dropped_and_a_closed_connection_is_tried_again() -> Result<()> {
+    let (receiver, door) = (Receiver::start().await?, TcpListener::bind("127.0.0.1:0").await?);
+    receiver.inbox.lock().mode = Mode::Reject;
+    let spec =
+        Spec::nodes(1).extra(&format!("[tracing]\nendpoint = \"http://{}/v1/traces\"", door.local_addr()?));
+    let cluster = TestCluster::start(program!(), spec).await?;
+    cluster.client().await?.with_trace(parent(1)).get(get("rejected")?).await?;
+
+    let pass_the_second = async {
+        drop(door.accept().await?);
+        let mut to = tokio::net::TcpStream::connect(receiver.url.trim_start_matches("http://")).await?;
+        tokio::io::copy_bidirectional(&mut door.accept().await?.0, &mut to).await?;
+        std::future::pending().await
+    };
+    let logged = until("the receiver's message", WITHIN, async || {
+        Some(cluster.log(0)).filter(|log| !log.contains("rejected spans: too old")).map_or(Ok(()), Err)
+    });
+    tokio::select! { ended = logged => ended?, failed = pass_the_second => return failed }
+
+    let metrics = cluster.metrics(0).await?;
+    ensure!(metric(&metrics, "hapax_spans_exported_total", &[]) < 1.0);
+    ensure!(metric(&metrics, "hapax_spans_dropped_total", &["export"]) > 0.0);
+    cluster.finish()
+}

@@ -8,7 +8,9 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::routing::post;
 use hapax_client::TraceParent;
 use hapax_tests::until;
-use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
+use opentelemetry_proto::tonic::collector::trace::v1::{
+    ExportTracePartialSuccess, ExportTraceServiceRequest, ExportTraceServiceResponse,
+};
 use opentelemetry_proto::tonic::common::v1::any_value::Value;
 use opentelemetry_proto::tonic::trace::v1::Span;
 use parking_lot::Mutex;
@@ -28,6 +30,8 @@ pub(super) enum Mode {
     Refuse,
     /// Once, and then it accepts.
     Busy,
+    /// It takes the request, but no span of it.
+    Reject,
     Stall,
 }
 
@@ -99,9 +103,21 @@ impl Drop for Receiver {
     }
 }
 
-async fn receive(State(inbox): State<Arc<Mutex<Inbox>>>, headers: HeaderMap, body: Bytes) -> StatusCode {
+async fn receive(
+    State(inbox): State<Arc<Mutex<Inbox>>>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> (StatusCode, Vec<u8>) {
     let mode = inbox.lock().mode;
-    match mode {
+    let status = match mode {
+        Mode::Reject => {
+            let rejected =
+                ExportTracePartialSuccess { rejected_spans: 1000, error_message: "too old".to_owned() };
+            return (
+                StatusCode::OK,
+                ExportTraceServiceResponse { partial_success: Some(rejected) }.encode_to_vec(),
+            );
+        }
         Mode::Accept => {
             inbox.lock().requests.push((headers, body));
             StatusCode::OK
@@ -115,7 +131,8 @@ async fn receive(State(inbox): State<Arc<Mutex<Inbox>>>, headers: HeaderMap, bod
             inbox.lock().stalled += 1;
             std::future::pending().await
         }
-    }
+    };
+    (status, Vec::new())
 }
 
 /// An attribute as text; empty if the span has none of this name.
