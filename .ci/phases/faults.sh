@@ -96,6 +96,12 @@ phase_failover() {
     target/checks/failover --samples "$(length FAILOVERS)" --seed "$SEED" --no-target
 }
 
+# Wrong clocks, slow disks and processors, one-way links and a filled disk, with a judge of progress.
+phase_bad_machines() {
+    build_checks
+    target/checks/bad-machines --seed "$SEED"
+}
+
 # From one node to seven and back to four, with kills, judged by the history checker. The bound on outages is the protocol's.
 phase_growth() {
     build_checks

@@ -1,6 +1,7 @@
 //! What the whole-system tests share beside the nodes of [`hapax_nodes`]: faults of every kind, inside and around them, and
 //! loads that are judged.
 
+pub mod bad_machines;
 pub mod bugs;
 #[cfg(feature = "long")]
 pub mod chaos;

@@ -7,7 +7,7 @@ use anyhow::{Context as _, bail, ensure};
 use hapax_client::admin::{AdminReply, AdminRequest, Inventory, StoredReplica};
 use hapax_client::map::{Map, Row, Standing};
 use hapax_client::{Client, ErrorCode};
-use hapax_core::LogTime;
+use hapax_core::WallTime;
 use hapax_core::split::Place;
 use hapax_server::text::times::span;
 use hapax_wire::ids::{NodeId, ReplicaId};
@@ -173,7 +173,7 @@ impl Survey {
 
     /// The time of the survey by the latest clock. The clocks must agree: one that is ahead expires records early, and one that
     /// is behind lets lost work pass as new.
-    pub(crate) fn now(&self) -> anyhow::Result<LogTime> {
+    pub(crate) fn now(&self) -> anyhow::Result<WallTime> {
         if let Some((node, it)) = self.survivors.iter().find(|(_, it)| it.skew_ms > SKEW_MAX_MS) {
             bail!(
                 "the clocks of {} and of this machine differ by {}: correct that first",

@@ -202,7 +202,8 @@ impl QuotaLedger {
         self.usage_of_prefix(&Address::operation_prefix(tenant, operation))
     }
 
-    /// Checks whether a claim that would be granted on the stored record `found` is within the quotas.
+    /// Checks whether a claim that would be granted on the stored record `found` is within the quotas, after the `pending`
+    /// claims of its tenant's operation that are not applied yet.
     ///
     /// # Errors
     /// A definite [`Refusal`] with code `quota`.
@@ -212,6 +213,7 @@ impl QuotaLedger {
         found: Option<&Record>,
         limits: QuotaLimits,
         shards: u32,
+        pending: u64,
     ) -> Result<(), Refusal> {
         if limits.is_none() {
             return Ok(());
@@ -219,7 +221,8 @@ impl QuotaLedger {
         let prefix = &address.canonical()[..address.canonical().len() - address.key().len()];
         let usage = self.usage_of_prefix(prefix);
         let limits = self.limits_on(found, limits);
-        let is_full = |used: u64, max: Option<u64>| max.is_some_and(|max| used >= share(max, shards));
+        let is_full =
+            |used: u64, max: Option<u64>| max.is_some_and(|max| used + pending >= share(max, shards));
         if is_full(usage.inflight, limits.max_inflight) {
             return Err(Refusal::definite(ErrorCode::Quota, "max_inflight is reached"));
         }

@@ -66,7 +66,7 @@ pub fn read_lost(found: Option<&Record>, command: &Command, at: ReadAt, lost: Ga
     }
 
     let Verb::Claim(claim) = &command.verb else { return None };
-    if command.format >= crate::regions::losses::FORMAT || claim.first_sent? >= lost.end {
+    if command.format >= crate::regions::losses::FORMAT || claim.first_sent?.as_wall_time() >= lost.end {
         return None;
     }
 
@@ -74,7 +74,7 @@ pub fn read_lost(found: Option<&Record>, command: &Command, at: ReadAt, lost: Ga
     let decided = decide(found, command, anywhere(now), now);
     let is_granted = matches!(decided, Transition { reply: Reply::Granted(_), change: Change::Put(_) });
     let settled = found.and_then(|record| record.settle(now));
-    if !is_granted || lost.is_cleared(claim, settled.as_deref(), 4) == Some(true) {
+    if !is_granted || lost.is_cleared(claim, settled.as_deref(), 4, crate::Ahead::default()) == Some(true) {
         return None;
     }
 

@@ -8,13 +8,11 @@ mod bytes;
 mod conflict;
 mod expiry;
 mod history;
-mod lag;
 mod show;
 
 pub use ancestry::Ancestry;
 pub use expiry::Settled;
 pub use history::{History, Success};
-pub use lag::{Ahead, Lag};
 pub use show::ViewLevel;
 
 use crate::bytes::Blob;

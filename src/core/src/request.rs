@@ -90,6 +90,15 @@ tagged!(Ask {
 });
 
 impl Ask {
+    /// Whether it extends or ends a claim. Overload refuses these last.
+    #[must_use]
+    pub fn is_of_holder(&self) -> bool {
+        matches!(
+            self,
+            Self::Renew(_) | Self::Complete(_) | Self::Release(_) | Self::ReleaseUnknown(_) | Self::GiveUp(_)
+        )
+    }
+
     /// The stable name of the verb.
     #[must_use]
     pub fn name(&self) -> &'static str {

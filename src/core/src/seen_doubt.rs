@@ -56,7 +56,7 @@ impl IfUnchanged<Resolve> {
         let Some(record) = found.filter(|record| record.token == self.resolve.token) else { return false };
         let State::InDoubt(doubt) = &record.state else { return false };
 
-        let is_new = |gap: Gap| record.token < gap.floor && gap.end > self.seen.since;
+        let is_new = |gap: Gap| record.token < gap.floor && gap.end.as_log_time() > self.seen.since;
         let differs =
             |(marked, reason): &(bool, _)| doubt.marked != *marked || record.release_reason != *reason;
         doubt.since > self.seen.since

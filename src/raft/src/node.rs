@@ -30,7 +30,7 @@ use crate::shard::tasks::{
 };
 use crate::transport::links::Links;
 use futures_util::future::join_all;
-use hapax_core::{Access, LogTime};
+use hapax_core::{Access, WallTime};
 use hapax_host::env::Env;
 use hapax_host::stop::StopFlag;
 use hapax_store::disk::Disk;
@@ -107,7 +107,7 @@ impl Node {
         links.follow(&map.now());
         let mut context = Context {
             halts: Halts::open(Arc::clone(&disk), dir).map_err(StartError::Halts)?,
-            past: PastFile::open(Arc::clone(&disk), dir, map.policies(), LogTime(env.clock.wall_ms()))
+            past: PastFile::open(Arc::clone(&disk), dir, map.policies(), WallTime(env.clock.wall_ms()))
                 .map_err(StartError::Past)?,
             clocks: Arc::new(ClockFile::open(Arc::clone(&disk), dir, &env)),
             held: Arc::new(HeldFile::open(Arc::clone(&disk), dir)),

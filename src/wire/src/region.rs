@@ -16,7 +16,7 @@ use bincode::{Decode, Encode};
 use hapax_core::past::Remembered;
 use hapax_core::regions::{Extension, Gap, Prefix, Route, Vote};
 use hapax_core::split::Slice;
-use hapax_core::{Address, Answer, LogTime, Principal, Record, Refusal, Request, Token, tagged};
+use hapax_core::{Address, Answer, LogTime, Principal, Record, Refusal, Request, Token, WallTime, tagged};
 
 /// The first message of both sides.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -120,13 +120,13 @@ pub enum RegionReply {
     /// The routes that name the sender.
     Routes(Memberships),
     /// As `Voted`, from a member that may have forgotten votes at a start at this time. From version 5.
-    VotedAfterStart((Report, LogTime)),
+    VotedAfterStart((Report, WallTime)),
     /// The shard has another slice: these feeds replace all that they overlap. From version 5.
     Feeds(Vec<Cursor>),
 }
 tagged!(RegionReply {
     1 => Done, 2 => Voted(Report), 3 => Batch(FeedBatch), 4 => Answers(Vec<(u32, Answer)>), 5 => Refused(Refusal),
-    6 => Described(Box<Description>), 7 => Routes(Memberships), 8 => VotedAfterStart((Report, LogTime)),
+    6 => Described(Box<Description>), 7 => Routes(Memberships), 8 => VotedAfterStart((Report, WallTime)),
     9 => Feeds(Vec<Cursor>),
 });
 
@@ -176,7 +176,7 @@ pub struct Report {
     /// Its stored vote.
     pub vote: Vote,
     /// Its wall clock.
-    pub time: LogTime,
+    pub time: WallTime,
     /// Whether it is home in the generation that it has promised.
     pub is_home: bool,
     /// Whether it is a candidate that serves at the end, drained or not; or a home that may lack something unknown to it.
@@ -212,7 +212,7 @@ pub struct Pull {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cursor {
     /// When the source shard was last recovered or restored; its indexes mean nothing across that.
-    pub seeded: LogTime,
+    pub seeded: WallTime,
     /// The log continues after this entry; 0 at the beginning.
     pub index: u64,
     /// And after this many commands of the next one.

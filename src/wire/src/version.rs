@@ -10,7 +10,7 @@
 //! | 3 | the map of the cluster |
 //! | 4 | command format 3; [foundings](crate::founding); the trace of a call, and the origin of a forwarded one; inspection; HTTP addresses; [regions](crate::region) |
 //! | 5 | command format 4; a region [describes](crate::region::Description) itself, and lists the routes that name another; nodes exchange their [past](hapax_core::past); splits; a verdict on a doubt as it was seen; the `tracestate` of a forwarded call |
-//! | 6 | command format 5; the losses in the map |
+//! | 6 | command format 5; the losses in the map; the time of the other regions |
 //!
 //! Messages never change. Version 2 has tags that version 1 lacks, and they are sent only to a side that supports it;
 //! the version that two nodes agree on therefore determines the command formats that both support.

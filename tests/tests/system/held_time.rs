@@ -3,10 +3,11 @@
 
 use crate::backup::restored;
 use crate::charges::{charge, claim, complete, granted, keep, kept};
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use hapax_client::request::{CompleteAsk, GetAsk};
 use hapax_client::{ClaimReply, Client, GetReply, LogTime};
-use hapax_tests::{Spec, TestCluster, program, until};
+use hapax_tests::bad_machines::clocks;
+use hapax_tests::{Spec, TestCluster, program};
 use std::fs;
 use std::time::Duration;
 
@@ -26,11 +27,7 @@ pub(crate) async fn launch_ahead(cluster: &TestCluster, by_ms: i64) -> Result<()
 }
 
 async fn launch_behind_by(cluster: &TestCluster, lag_ms: i64) -> Result<()> {
-    fs::create_dir_all(cluster.node_dir(0).join("faults"))?;
-    cluster.order(0, |orders| orders.clock.offset_ms = -lag_ms)?;
-    cluster.launch_all()?;
-    cluster.all_ready().await?;
-    cluster.order_now(0, |orders| orders.clock.offset_ms = 0).await
+    clocks::launch_wrong(cluster, -lag_ms).await
 }
 
 /// Stores a result, and leaves a claim running.
@@ -83,44 +80,7 @@ async fn an_export_has_its_deadlines_and_its_span_by_the_wall_clock() -> Result<
 #[tokio::test(flavor = "multi_thread")]
 async fn a_child_keeps_the_lag_of_its_parent_through_a_power_cut_after_its_first_answer() -> Result<()> {
     // More than the retention, and less than a cold start may jump.
-    let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).faulty())?;
-    launch_behind_by(&cluster, 3 * 86_400_000).await?;
-    let held = cluster.data_dir(0).join("clocks.held");
-    let is_noted = async || held.exists().then_some(()).ok_or_else(|| "there is no such file".to_owned());
-    until("the parent's lag on disk", Duration::from_secs(20), is_noted).await?;
-    let (client, keys) = (cluster.client().await?, Vec::from_iter((0..16).map(|number| number.to_string())));
-    for key in &keys {
-        keep(&client, key).await?;
-    }
-
-    let child_answers = async {
-        for key in keys.iter().cycle() {
-            if client.claim(claim(&charge(key)?)).await?.witness.is_some_and(|witness| witness.shard == 1) {
-                break;
-            }
-        }
-        cluster.kill(0)
-    };
-    let command = cluster.command();
-    let ordered = async {
-        command.succeeds(&["cluster", "set", "--shards", "2"]).await?;
-        tokio::time::sleep(Duration::from_secs(60)).await;
-        bail!("the child has not answered")
-    };
-    tokio::select! {
-        killed = child_answers => killed?,
-        failed = ordered => return failed,
-    };
-
-    let clocks = cluster.data_dir(0).join("clocks");
-    clocks.exists().then(|| fs::remove_file(clocks)).transpose()?;
-    cluster.launch(0)?;
-    cluster.ready(0).await?;
-    let client = cluster.client().await?;
-    for key in &keys {
-        kept(&client, key).await?;
-    }
-    cluster.finish()
+    clocks::split(program!().as_ref(), 1, -3 * 86_400_000).await
 }
 
 /// A cluster with a small lag, and a result that expires before it has caught up.

@@ -14,6 +14,7 @@ async fn the_survivor_of_three_nodes_is_not_ready_and_says_that_no_shard_has_a_l
     let told = until("the survivor to know", Duration::from_secs(20), async || {
         let answer = http::get(&cluster.http_addr(0), "/readyz").await;
         match answer.map_err(|error| format!("{error:#}"))? {
+            (503, text) if text.contains("cannot connect to its leader") => Err(text),
             (503, text) if text.lines().filter(|line| line.contains("shard")).count() == SHARDS + 1 => {
                 Ok(text)
             }

@@ -154,3 +154,21 @@ fn data_leaves_the_record_store_in_one_place() {
         .collect();
     all_keep("nobody else removes files of a node", &places);
 }
+
+/// The types keep the two apart only if a reading of the wall clock never begins as a log time. A caller's dates do.
+#[test]
+fn a_node_converts_between_wall_time_and_log_time_in_one_place() {
+    let may =
+        |path: &str| path == "src/core/src/time_conversion.rs" || path.starts_with("src/raft/src/log_time/");
+    let mut sources =
+        files(&["src/core/src", "src/raft/src", "src/server/src", "src/store/src", "src/wire/src"], ".rs");
+    sources.retain(|source| source.is_product() && !may(&source.path));
+
+    let is_mixed = |line: &str| line.split_once("LogTime(").is_some_and(|(_, rest)| rest.contains("wall_ms"));
+    let mut places = Vec::new();
+    for source in &sources {
+        let mixed = source.code().into_iter().filter(|(_, line)| is_mixed(line));
+        places.extend(mixed.map(|(number, _)| format!("{}:{number}", source.path)));
+    }
+    all_keep("a reading of the wall clock is a WallTime", &places);
+}

@@ -16,7 +16,7 @@ use hapax_client::{Client, ErrorCode};
 use hapax_core::regions::Prefix;
 use hapax_core::request::{Ask, ListAsk};
 use hapax_core::split::Slice;
-use hapax_core::{Lag, LogTime};
+use hapax_core::{Lag, LogTime, WallTime};
 use hapax_server::backup::lags::Lags;
 use hapax_server::backup::parallel::SHARDS_AT_ONCE;
 use hapax_server::backup::{Backup, Origin, ShardFile, series};
@@ -137,7 +137,7 @@ impl Held {
 /// a listing shows; a shard that gives none counts as held.
 async fn held(session: &Session, shards: &[ShardFile], founded: u32) -> Vec<Held> {
     // The clock is read after the log time is known, so that a slow answer hides no lag.
-    let held_ms = |now: LogTime| Lag { now, ms: session.wall_ms().saturating_sub(now.0) }.held_ms();
+    let held_ms = |now: LogTime| Lag::between(now, WallTime(session.wall_ms())).held_ms();
     let of_shard = async |file: &ShardFile| {
         let saved = Some(LogTime(file.log_time_ms)).filter(|time| held_ms(*time).is_some())?;
         let shard = file.slice(founded).map_or(file.shard, |slice| slice.to_request(founded));

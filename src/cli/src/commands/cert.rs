@@ -141,7 +141,7 @@ impl EnsureArgs {
             }
         };
         let read = |path: &PathBuf| {
-            hapax_server::config::read_text(path).with_context(|| format!("cannot read {}", path.display()))
+            hapax_server::config::read_toml(path).with_context(|| format!("cannot read {}", path.display()))
         };
         Ok(pki::Wanted {
             cluster,
@@ -219,7 +219,14 @@ impl CertArgs {
                 let mut hosts = pki::hosts(name, "localhost", "localhost");
                 hosts.extend_from_slice(host);
                 if let Some(config) = config {
-                    let (cluster, _) = config::cluster_of(config)?;
+                    let (cluster, id) = config::cluster_of(config)?;
+                    ensure!(
+                        pki::authority(&by.ca)?.cluster() == id,
+                        "the authority in {} is that of another cluster.id than {} has, so the node would refuse the certificate: \
+                         a new cluster needs a new authority, from `hapax cert init`",
+                        by.ca.display(),
+                        config.display()
+                    );
                     let nodes: Vec<_> =
                         cluster.nodes.iter().filter(|node| node.name == *name || name == ANY_NODE).collect();
                     ensure!(!nodes.is_empty(), "{} has no node {name}", config.display());

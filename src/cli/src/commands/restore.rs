@@ -9,7 +9,7 @@ use crate::render::progress::bar;
 use anyhow::ensure;
 use clap::Args;
 use futures_util::future::join_all;
-use hapax_core::{LogTime, Token};
+use hapax_core::{Token, WallTime};
 use hapax_raft::log_time::stamp::JUMP_MAX_MS;
 use hapax_server::backup::parallel::SHARDS_AT_ONCE;
 use hapax_server::backup::{Backup, Manifest};
@@ -67,7 +67,7 @@ impl RestoreArgs {
         hapax_host::files::hide_new_files();
         let backup = Backup::at(&self.dir);
         let (manifest, map) = backup.open()?;
-        let now = LogTime(world.env.clock.wall_ms());
+        let now = WallTime(world.env.clock.wall_ms());
         if !self.trust_clock {
             check_clock(&manifest, now)?;
         }
@@ -132,7 +132,7 @@ async fn check_stopped(manifest: &Manifest, map: &Map) -> anyhow::Result<()> {
 }
 
 /// A clock that is ahead expires records early; one that is behind lets lost work pass as new.
-fn check_clock(manifest: &Manifest, now: LogTime) -> anyhow::Result<()> {
+fn check_clock(manifest: &Manifest, now: WallTime) -> anyhow::Result<()> {
     let advice = format!("Correct the clock, or add --trust-clock if it is {} now", utc(now.0));
     let (age_ms, behind_ms) =
         (now.0.saturating_sub(manifest.began_ms), manifest.began_ms.saturating_sub(now.0));

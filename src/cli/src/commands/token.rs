@@ -61,7 +61,7 @@ impl TokenArgs {
 /// Adds a token's digest to a client, and preserves the rest of the file, including comments.
 fn add(path: &Path, client: &str, digest: &str) -> anyhow::Result<()> {
     let name = || path.display().to_string();
-    let text = hapax_server::config::read_text(path).with_context(name)?;
+    let text = hapax_server::config::read_toml(path).with_context(name)?;
     let mut document: DocumentMut = text.parse().with_context(name)?;
     let found = document.get_mut("clients").and_then(|clients| clients.get_mut(client));
     let Some(entry) = found.filter(|entry| !entry.is_none()) else {

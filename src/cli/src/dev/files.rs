@@ -167,7 +167,7 @@ fn wanted(plan: &Plan, cluster: String) -> Marker {
 }
 
 fn read(path: &Path) -> anyhow::Result<Option<Marker>> {
-    match hapax_server::config::read_text(path) {
+    match hapax_server::config::read_toml(path) {
         Ok(text) => {
             Ok(Some(toml::from_str(&text).with_context(|| format!("{} is damaged", path.display()))?))
         }

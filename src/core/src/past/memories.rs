@@ -9,7 +9,7 @@ use crate::address::Address;
 use crate::digest::Hasher;
 use crate::policy::Policies;
 use crate::route::Prefix;
-use crate::time::LogTime;
+use crate::time::{LogTime, WallTime};
 use crate::verbs::claim::AHEAD_MAX_MS;
 use bincode::{Decode, Encode};
 use std::collections::{BTreeMap, BTreeSet};
@@ -139,7 +139,7 @@ impl InForce {
     }
 
     /// Until when they count as in force if they are seen so at `now`: a round time, so that not each sighting is stored.
-    fn seen_until(&self, now: LogTime) -> LogTime {
+    fn seen_until(&self, now: WallTime) -> WallTime {
         let step_ms = self.memories.shortest_ms().clamp(AHEAD_MIN_MS, AHEAD_MAX_MS);
         now.after(step_ms - now.0 % step_ms)
     }
@@ -147,24 +147,25 @@ impl InForce {
 
 /// Memories that were shorter than the present ones, each with the time until which they were in force; the oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
-pub struct EarlierMemories(Vec<(Memories, LogTime)>);
+pub struct EarlierMemories(Vec<(Memories, WallTime)>);
 
 impl EarlierMemories {
     /// From when on the record of a request may be gone, if it may have been granted under a shorter memory.
     #[must_use]
     pub fn forgotten_at(&self, address: &Address, first_sent: LogTime) -> Option<LogTime> {
-        let forgotten_at = |(memories, until): &(Memories, LogTime)| {
+        let forgotten_at = |(memories, until): &(Memories, WallTime)| {
             let memory_ms = memories.find(address.tenant(), address.operation());
-            let was_in_force = first_sent < until.after(memory_ms.clamp(AHEAD_MIN_MS, AHEAD_MAX_MS));
+            let was_in_force =
+                first_sent.as_wall_time() < until.after(memory_ms.clamp(AHEAD_MIN_MS, AHEAD_MAX_MS));
             (was_in_force && memory_ms != NO_LIMIT).then(|| first_sent.after(memory_ms))
         };
         self.0.iter().filter_map(forgotten_at).min()
     }
 
     /// Adds those memories that are shorter than the `present` ones. The others are covered once the present ones end.
-    fn add(&mut self, memories: &Memories, until: LogTime, present: &Memories) {
+    fn add(&mut self, memories: &Memories, until: WallTime, present: &Memories) {
         let new = memories.shorter_than(present).bounded();
-        let covers = |(a, a_until): (&Memories, LogTime), (b, b_until): (&Memories, LogTime)| {
+        let covers = |(a, a_until): (&Memories, WallTime), (b, b_until): (&Memories, WallTime)| {
             a_until >= b_until && b.shorter_than(a).is_empty()
         };
         if new.is_empty() || self.0.iter().any(|(old, at)| covers((old, *at), (&new, until))) {
@@ -191,7 +192,7 @@ pub struct Remembered {
 
 impl Remembered {
     /// Puts the `present` memories in force. Other ones were so until `now`.
-    pub fn replace(&mut self, present: &Memories, now: LogTime) {
+    pub fn replace(&mut self, present: &Memories, now: WallTime) {
         let new = InForce::of(present);
         if let Some(old) = self.in_force.take().filter(|old| old.digest != new.digest) {
             self.earlier.add(&old.memories, now, present);
@@ -205,7 +206,7 @@ impl Remembered {
         &mut self,
         theirs: &Self,
         prefix: &Prefix,
-        (now, end): (LogTime, Option<LogTime>),
+        (now, end): (WallTime, Option<WallTime>),
         present: &Memories,
     ) {
         let own = InForce::of(&present.under(prefix));

@@ -196,13 +196,14 @@ impl Quotas {
         found: Option<&Record>,
         limits: QuotaLimits,
         shards: u32,
+        pending: u64,
         now: LogTime,
     ) -> Option<Reply> {
         let Verb::Claim(claim) = &command.verb else { return None };
         // Refused claims create no entries, so the applied log time alone would never release the quota of holders that
         // died.
         self.ledger.advance(now);
-        if let Err(refusal) = self.ledger.check(&command.address, found, limits, shards) {
+        if let Err(refusal) = self.ledger.check(&command.address, found, limits, shards, pending) {
             return Some(refuse_claim(claim, refusal));
         }
         let counts = !self.ledger.limits_on(found, limits).is_none();

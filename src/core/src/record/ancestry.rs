@@ -11,7 +11,7 @@ use crate::outcome::{Outcome, OutcomeClass};
 use crate::record::{Record, Settled, Spent, State};
 use crate::route::Side;
 use crate::text::Principal;
-use crate::time::LogTime;
+use crate::time::{LogTime, WallTime};
 use crate::token::Token;
 use crate::view::StateKind;
 use bincode::{Decode, Encode};
@@ -163,7 +163,7 @@ impl Ancestry {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct GapOrder {
     /// The end of the gap, before any restart has widened it.
-    pub end: LogTime,
+    pub end: WallTime,
     /// The home's generation at its last change.
     pub generation: u64,
     /// The last change of this region before that.
@@ -184,7 +184,7 @@ pub struct Suspect {
     /// The route whose drained feed ends the doubt, or [`Suspect::UNTIL_IMPORTED`]; 0 if only a resolve does.
     pub route: u64,
     /// When its request was first sent; zero if an open record has made it suspect. A gap may turn out to be lasting later.
-    pub first_sent: LogTime,
+    pub first_sent: WallTime,
 }
 
 impl Suspect {

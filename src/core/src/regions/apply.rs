@@ -17,7 +17,7 @@ use crate::policy::Policy;
 use crate::protect;
 use crate::record::{Record, State};
 use crate::reply::Reply;
-use crate::time::LogTime;
+use crate::time::{LogTime, WallTime};
 use crate::token::Token;
 use crate::transition::{At, Change, Transition, decide, decide_in};
 use crate::verbs::complete::completed;
@@ -67,7 +67,7 @@ pub(crate) fn apply(
         },
         // A note is no change that the other region must have.
         _ if protect::is_note(command) => decide(stored, command, at, at.time),
-        _ => match table.admission(&command.address, at.time) {
+        _ => match table.admission(&command.address, time_of_horizon(command, at)) {
             Admission::All => serve(stored, command, site),
             Admission::OnlyComplete(refusal) if matches!(command.verb, Verb::Complete(_)) => {
                 let saved = serve(stored, command, site);
@@ -79,6 +79,21 @@ pub(crate) fn apply(
                 Transition::keep(Reply::Error(refusal))
             }
         },
+    }
+}
+
+/// From command format 5 the leader alone judges a horizon, when it stamps the entry: log time may be ahead of the wall clocks.
+fn time_of_horizon(command: &Command, at: At) -> WallTime {
+    if command.format >= losses::FORMAT { WallTime::ZERO } else { at.time.as_wall_time() }
+}
+
+/// Dates a verdict before the horizon, within which the leader has admitted it. A later date would clear the next gap.
+fn date_verdict(record: &mut Record, site: Site<'_>) {
+    if let Some(ShardRoute { duty: Duty::Home(extension), route, .. }) = site.route
+        && let Some(resolution) = record.resolution.as_mut().filter(|it| it.at == site.at.time)
+        && extension.horizon.has_passed_at(site.at.time.as_wall_time())
+    {
+        resolution.at = extension.horizon.before(route.settings.horizon_ms).as_log_time();
     }
 }
 
@@ -155,6 +170,7 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
     let is_placeholder = command.format >= losses::FORMAT && record.routed.is_some();
     if site.route.is_some() || is_placeholder || before.is_some_and(|before| before.routed.is_some()) {
         let record = Arc::make_mut(&mut record);
+        date_verdict(record, site);
         note_change(record, before, site);
         order::note(record, before, &command.verb, site);
     }

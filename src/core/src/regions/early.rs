@@ -18,14 +18,14 @@ use crate::policy::Policy;
 use crate::record::{InDoubt, Matching, OpenCause, Record, State};
 use crate::reply::Reply;
 use crate::text::{Principal, Reason};
-use crate::time::LogTime;
+use crate::time::{LogTime, WallTime};
 use crate::token::Token;
 use crate::transition::Transition;
 use crate::view::StateKind;
 
 /// Marks a record that stands in for a claim which has not arrived.
 pub(super) const STANDS_IN: Suspect =
-    Suspect { is_placeholder: true, is_vouched: false, route: 0, first_sent: LogTime::ZERO };
+    Suspect { is_placeholder: true, is_vouched: false, route: 0, first_sent: WallTime::ZERO };
 
 /// Stores the outcome of a token that the record or tombstone `before` does not have. Returns `None` if the token is fenced.
 pub(super) fn store(

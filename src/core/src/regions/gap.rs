@@ -25,7 +25,8 @@ use crate::record::{InDoubt, Open, OpenCause, Prior, Record, State};
 use crate::reply::{Granted, InDoubtReply, Reply};
 use crate::shard_state::Step;
 use crate::text::Reason;
-use crate::time::LogTime;
+use crate::time::{LogTime, WallTime};
+use crate::time_conversion::Ahead;
 use crate::token::Token;
 use crate::transition::{Change, Transition, decide_in};
 use crate::verbs::claim::{AHEAD_MAX_MS, is_same_request, shadow, too_old_at};
@@ -105,15 +106,17 @@ impl<'a> Candidate<'a> {
         let suspect_if = |is_suspect| if is_suspect { Finding::Suspect } else { Finding::New };
 
         // A record always wins.
-        if let Some(is_cleared) = gap.is_cleared(self.claim, self.found, self.format) {
+        let wall = self.known.map(|known| known.wall).filter(|wall| *wall > WallTime::ZERO);
+        let ahead = wall.map(|wall| Ahead::between(self.now, wall)).unwrap_or_default();
+        if let Some(is_cleared) = gap.is_cleared(self.claim, self.found, self.format, ahead) {
             return suspect_if(
                 !is_cleared || self.found.is_some_and(|it| partial_release::misses_gap(it, gap)),
             );
         }
 
         // Log time may be held, far behind the clocks of callers.
-        let latest = self.known.map_or(self.now, |known| self.now.max(known.wall));
-        if let Some(sent) = self.claim.first_sent {
+        let latest = self.now.as_wall_time().max(self.known.map_or(WallTime::ZERO, |known| known.wall));
+        if let Some(sent) = self.claim.first_sent.map(LogTime::as_wall_time) {
             return suspect_if(sent < gap.end || sent > latest.after(AHEAD_MAX_MS));
         }
         if self.known.is_none() {
@@ -122,7 +125,8 @@ impl<'a> Candidate<'a> {
 
         let new_times = gap.end.after(CREATOR_AHEAD_MAX_MS)..=latest.after(CLOCK_TOLERANCE_MS);
         let created = || creation_times(self.claim, self.address);
-        if created().chain(self.claim.dated.and_then(Dated::queued)).any(|time| time < gap.end) {
+        let queued = self.claim.dated.and_then(Dated::queued).map(LogTime::as_wall_time);
+        if created().chain(queued).any(|time| time < gap.end) {
             Finding::Suspect
         } else if created().any(|time| new_times.contains(&time)) {
             Finding::New
@@ -143,9 +147,10 @@ impl<'a> Candidate<'a> {
 }
 
 /// The times before which a request cannot have been sent. The key of an entity is older than its revisions, and dates none.
-fn creation_times(claim: &Claim, address: &Address) -> impl Iterator<Item = LogTime> {
+fn creation_times(claim: &Claim, address: &Address) -> impl Iterator<Item = WallTime> {
     let of_event = if let Some(Dated::Created(time)) = claim.dated { Some(time) } else { None };
-    of_event.into_iter().chain(key_time(address.key()).filter(|_| claim.revision.is_none()))
+    let of_key = key_time(address.key()).filter(|_| claim.revision.is_none());
+    of_event.into_iter().chain(of_key).map(LogTime::as_wall_time)
 }
 
 /// Whether nothing in a claim could show it to be new after a loss.
@@ -162,14 +167,21 @@ pub(crate) fn is_queued_before_memory(claim: &Claim, now: LogTime) -> bool {
 impl Gap {
     /// Whether the open record of a claim's request was granted or resolved after this gap; `None` if there is no such record.
     /// That of another request clears nothing. Expiry must have been applied to `found`.
-    pub(crate) fn is_cleared(self, claim: &Claim, found: Option<&Record>, format: u8) -> Option<bool> {
+    pub(crate) fn is_cleared(
+        self,
+        claim: &Claim,
+        found: Option<&Record>,
+        format: u8,
+        ahead: Ahead,
+    ) -> Option<bool> {
         let is_own = |record: &&Record| {
             matches!(record.state, State::Open(_))
                 && record.revisions().map(|it| it.last) == claim.revision.map(|it| it.number())
         };
         let record = found.filter(is_own)?;
         let resolved = record.resolution.as_ref().filter(|it| it.token == record.token);
-        let is_cleared = record.token >= self.floor || resolved.is_some_and(|it| it.at >= self.end);
+        let is_cleared = record.token >= self.floor
+            || resolved.is_some_and(|it| ahead.earliest_wall_time(it.at) >= self.end);
         (!is_cleared || format < 4 || is_same_request(record, claim, format)).then_some(is_cleared)
     }
 }
@@ -193,7 +205,7 @@ pub fn date_view(view: &mut View, gaps: impl FnOnce() -> Vec<Gap>) {
 }
 
 fn not_before(since: LogTime, token: Token, gaps: &[Gap]) -> LogTime {
-    gaps.iter().filter(|gap| token < gap.floor).map(|gap| gap.end).fold(since, LogTime::max)
+    gaps.iter().filter(|gap| token < gap.floor).map(|gap| gap.end.as_log_time()).fold(since, LogTime::max)
 }
 
 /// What a claim gets, given what it would get without gaps.
@@ -310,7 +322,7 @@ fn doubt(
         is_placeholder: lapse.is_none(),
         is_vouched,
         route,
-        first_sent: first_sent.unwrap_or_default(),
+        first_sent: first_sent.unwrap_or_default().as_wall_time(),
     });
     let ancestry = match found {
         Some(found) => found.ancestry().into_owned(),

@@ -9,7 +9,7 @@ use super::route::Prefix;
 use super::table::{Gap, RouteTable};
 use crate::address::Address;
 use crate::tagged;
-use crate::time::LogTime;
+use crate::time::WallTime;
 use crate::token::Token;
 use bincode::{Decode, Encode};
 use serde::{Deserialize, Serialize};
@@ -29,10 +29,10 @@ pub struct Losses {
 /// The restores, recoveries and declared losses. Those of a release without [`Losses`] are before `first`, and count as accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 struct OwnLosses {
-    first: LogTime,
-    last: LogTime,
+    first: WallTime,
+    last: WallTime,
     /// No record from before this time is missing, if that is known.
-    since: Option<LogTime>,
+    since: Option<WallTime>,
 }
 
 /// An operator has closed the gaps of one source that end by `until`.
@@ -40,7 +40,7 @@ struct OwnLosses {
 struct Closure {
     prefix: Prefix,
     source: GapSource,
-    until: LogTime,
+    until: WallTime,
     how: Closing,
 }
 
@@ -85,13 +85,13 @@ pub struct GapStatus {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct KnownGaps {
     /// The leader's wall clock: log time may be held far behind it.
-    pub wall: LogTime,
+    pub wall: WallTime,
     /// What the shard itself has lost, unless that was imported.
     pub lost: Option<Gap>,
     /// The loss of other regions' records is accepted up to this time.
-    pub accepted_until: LogTime,
+    pub accepted_until: WallTime,
     /// Their records are imported up to this time.
-    pub imported_until: LogTime,
+    pub imported_until: WallTime,
     /// Tokens below this one may have been granted before a declared loss.
     pub floor: Token,
     /// The longest retention that a lost record may have had, ms.
@@ -116,9 +116,9 @@ impl KnownGaps {
 impl Losses {
     /// Those of a cluster that is restored at `at`, from a backup that has all from before `since`, and had the `earlier` losses.
     #[must_use]
-    pub fn restored(earlier: Option<&Self>, since: Option<LogTime>, at: LogTime) -> Self {
+    pub fn restored(earlier: Option<&Self>, since: Option<WallTime>, at: WallTime) -> Self {
         // The backup lacks what its own cluster lacked.
-        let lacking = earlier.and_then(Self::own_gap).map(|gap| gap.since_ms.map(LogTime));
+        let lacking = earlier.and_then(Self::own_gap).map(|gap| gap.since_ms.map(WallTime));
         let since = lacking.map_or(since, |earlier| earlier.min(since));
 
         // Its shards remember a declared loss.
@@ -127,25 +127,25 @@ impl Losses {
     }
 
     /// Notes that a shard is recovered at `at`.
-    pub fn note_recovery(&mut self, at: LogTime) {
+    pub fn note_recovery(&mut self, at: WallTime) {
         self.note_loss(at);
         self.declared = self.declared.map(in_next_epoch);
     }
 
     /// Notes that any shard may lack records from before `at`, with tokens below `floor`.
-    pub fn declare(&mut self, at: LogTime, floor: Token) {
+    pub fn declare(&mut self, at: WallTime, floor: Token) {
         self.note_loss(at);
         let gap = Gap::assumed(at, floor);
         self.declared = Some(self.declared.map_or(gap, |earlier| earlier.join(gap)));
     }
 
-    fn note_loss(&mut self, at: LogTime) {
+    fn note_loss(&mut self, at: WallTime) {
         let (first, last) = self.own.map_or((at, at), |own| (own.first.min(at), own.last.max(at)));
         self.own = Some(OwnLosses { first, last, since: None });
 
         // A clock that was ahead at an earlier loss must not close this one.
         for closure in self.closures.iter_mut().filter(|it| it.source == GapSource::Cluster) {
-            closure.until = closure.until.min(LogTime(at.0.saturating_sub(1)));
+            closure.until = closure.until.min(WallTime(at.0.saturating_sub(1)));
         }
     }
 
@@ -159,7 +159,7 @@ impl Losses {
     pub fn close(&mut self, gap: &GapStatus, under: &Prefix, how: Closing) {
         debug_assert!(gap.tenants.overlaps(under), "a closure is for tenants of its gap");
         let prefix = if under.contains(&gap.tenants) { gap.tenants.clone() } else { under.clone() };
-        let new = Closure { prefix, source: gap.source, until: LogTime(gap.end_ms), how };
+        let new = Closure { prefix, source: gap.source, until: WallTime(gap.end_ms), how };
 
         if !self.closures.iter().any(|old| old.includes(&new)) {
             self.closures.retain(|old| !new.includes(old));
@@ -168,14 +168,14 @@ impl Losses {
     }
 
     /// Up to when the gaps of a source are closed at least in this way, for the tenants whose prefix passes `covers`.
-    fn closed_until(&self, source: GapSource, how: Closing, covers: impl Fn(&Prefix) -> bool) -> LogTime {
+    fn closed_until(&self, source: GapSource, how: Closing, covers: impl Fn(&Prefix) -> bool) -> WallTime {
         let closures = self.closures.iter().filter(|it| it.source == source && it.how >= how);
         closures.filter(|it| covers(&it.prefix)).map(|it| it.until).max().unwrap_or_default()
     }
 
     /// What concerns a claim on an address, in a shard that has `lost` records.
     #[must_use]
-    pub fn over(&self, address: &Address, lost: Option<Gap>, wall: LogTime) -> KnownGaps {
+    pub fn over(&self, address: &Address, lost: Option<Gap>, wall: WallTime) -> KnownGaps {
         let until = |source, how| self.closed_until(source, how, |prefix| prefix.covers(address));
         let lost = lost.and_then(|gap| {
             let Some(own) = self.own else { return Some(gap) };

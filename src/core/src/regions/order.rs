@@ -81,7 +81,7 @@ pub(super) fn is_kept(local: &Record, incoming: &Record, may_have_run: bool, sit
         return local.revisions().is_some_and(|ours| ours.last < theirs.last);
     }
 
-    let ended_at = incoming.state.since().after(route.route.settings.max_skew_ms);
+    let ended_at = incoming.state.since().as_wall_time().after(route.route.settings.max_skew_ms);
     let has_ended = !may_have_run || (ending.is_some() && ended_at <= order.end);
     has_ended && theirs.last.max(theirs.current.unwrap_or(0)) < order.lowest
 }

@@ -10,7 +10,7 @@ use crate::command::{Claim, Command, Verb};
 use crate::error::{ErrorCode, Refusal};
 use crate::policy::Terms;
 use crate::tagged;
-use crate::time::LogTime;
+use crate::time::{LogTime, WallTime};
 use crate::token::Token;
 use crate::transition::At;
 use crate::verbs::claim::too_old_at;
@@ -24,15 +24,15 @@ use std::sync::Arc;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Gap {
     /// All of them were requested before this time.
-    pub end: LogTime,
+    pub end: WallTime,
     /// All their tokens are below this one.
     pub floor: Token,
     /// The end of the part for which something shows a loss; zero if the gap is only assumed. Only that part stops undated claims.
-    pub shown_until: LogTime,
+    pub shown_until: WallTime,
 }
 
 /// Stands in the place of the end if a `shown_until` follows.
-const SHOWN: LogTime = LogTime(u64::MAX);
+const SHOWN: WallTime = WallTime(u64::MAX);
 
 impl Encode for Gap {
     fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
@@ -45,7 +45,7 @@ impl Encode for Gap {
 
 impl<C> Decode<C> for Gap {
     fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
-        let end = LogTime::decode(decoder)?;
+        let end = WallTime::decode(decoder)?;
         if end != SHOWN {
             return Ok(Self::assumed(end, Token::decode(decoder)?));
         }
@@ -61,8 +61,8 @@ bincode::impl_borrow_decode!(Gap);
 impl Gap {
     /// A gap for which nothing shows a loss.
     #[must_use]
-    pub fn assumed(end: LogTime, floor: Token) -> Self {
-        Self { end, floor, shown_until: LogTime::ZERO }
+    pub fn assumed(end: WallTime, floor: Token) -> Self {
+        Self { end, floor, shown_until: WallTime::ZERO }
     }
 
     /// This gap, with a loss shown up to its end. From command format 5.
@@ -80,7 +80,7 @@ impl Gap {
     /// Whether something shows a loss.
     #[must_use]
     pub fn is_shown(self) -> bool {
-        self.shown_until > LogTime::ZERO
+        self.shown_until > WallTime::ZERO
     }
 
     /// The smallest gap that includes both.
@@ -97,7 +97,10 @@ impl Gap {
     /// `retention_max_ms`. A shown gap waits for an operator, since an import may have asked for any time.
     pub(super) fn is_forgotten(self, terms: Terms, retention_max_ms: u64, now: LogTime) -> bool {
         let retention_ms = terms.retention_success_ms.max(retention_max_ms);
-        !self.is_shown() && self.end.after(retention_ms).after(terms.memory_ms).has_passed_at(now)
+
+        // The same log time refuses the claims that are dated before its end as too old.
+        !self.is_shown()
+            && self.end.as_log_time().after(retention_ms).after(terms.memory_ms).has_passed_at(now)
     }
 }
 
@@ -109,7 +112,7 @@ pub enum Duty {
     /// It merges, but does not serve yet.
     Candidate,
     /// It follows, and replays results itself until this time.
-    Standby(LogTime),
+    Standby(WallTime),
     /// It drops its copy, to get a new one.
     Emptying,
     /// The route was removed: it drops its copy, and refuses the prefix.
@@ -119,7 +122,7 @@ pub enum Duty {
     /// It only votes, and refuses the prefix. It has no side.
     Witness,
 }
-tagged!(Duty { 1 => Home(Extension), 2 => Candidate, 3 => Standby(LogTime), 4 => Emptying, 5 => Retired, 6 => Inheriting, 7 => Witness });
+tagged!(Duty { 1 => Home(Extension), 2 => Candidate, 3 => Standby(WallTime), 4 => Emptying, 5 => Retired, 6 => Inheriting, 7 => Witness });
 
 /// One route in a shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -139,7 +142,7 @@ pub struct ShardRoute {
     /// The newest command format that both data regions support. No later rule applies to its records.
     pub format: u8,
     /// When this region found that its disks were set back to a copy, if ever. Its logs are another history since.
-    pub set_back_at: Option<LogTime>,
+    pub set_back_at: Option<WallTime>,
     /// Whether this region has started, and a member that it has not heard since may show that its disks were set back.
     pub is_unconfirmed: bool,
 }
@@ -204,7 +207,7 @@ impl ShardRoute {
 
     /// Which calls it serves at `now`.
     #[must_use]
-    pub fn admission(&self, now: LogTime) -> Admission {
+    pub fn admission(&self, now: WallTime) -> Admission {
         match self.duty {
             Duty::Home(extension) if now < extension.horizon => Admission::All,
             Duty::Home(_) => Admission::OnlyComplete(self.refusal()),
@@ -280,7 +283,7 @@ impl RouteTable {
 
     /// Which calls the shard serves for an address at `now`.
     #[must_use]
-    pub fn admission(&self, address: &Address, now: LogTime) -> Admission {
+    pub fn admission(&self, address: &Address, now: WallTime) -> Admission {
         if self.is_unknown {
             let text = "the shard was recovered, and does not know its routes yet";
             return Admission::Nothing(Refusal::definite(ErrorCode::Unavailable, text));
@@ -320,14 +323,14 @@ impl RouteTable {
     ///
     /// Log time cannot tell: it may be held here, far behind that of the other region. The floor outlasts a removed route.
     #[must_use]
-    pub fn may_have_forgotten(&self, address: &Address, claim: &Claim, wall: LogTime) -> bool {
+    pub fn may_have_forgotten(&self, address: &Address, claim: &Claim, wall: WallTime) -> bool {
         let skew_ms = match self.find(address) {
             Some(it) if it.generation > 1 => it.route.settings.max_skew_ms,
             None if !self.floor.is_none() => 0,
             _ => return false,
         };
         let ends = [claim.first_sent.map(|sent| too_old_at(claim, sent)), claim.forgotten_at];
-        ends.into_iter().flatten().any(|end| end.has_passed_at(wall.after(skew_ms)))
+        ends.into_iter().flatten().any(|end| end.as_wall_time().has_passed_at(wall.after(skew_ms)))
     }
 
     /// Whether both say the same, whatever their versions.

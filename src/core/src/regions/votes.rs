@@ -6,7 +6,7 @@
 
 use super::route::Side;
 use super::table::Gap;
-use crate::time::LogTime;
+use crate::time::WallTime;
 use crate::token::Token;
 use bincode::{Decode, Encode};
 
@@ -19,7 +19,7 @@ pub struct Extension {
     /// The generation; 0 for none.
     pub generation: u64,
     /// The time.
-    pub horizon: LogTime,
+    pub horizon: WallTime,
     /// The token.
     pub ceiling: Token,
 }

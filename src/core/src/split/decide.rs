@@ -8,7 +8,7 @@ use super::state::{Attempt, FillCursor, Giving, Phase, Scan, ShardSplit};
 use super::verb::{Opening, SplitStep, SplitVerb};
 use crate::regions::ShardRoutes;
 use crate::shard_state::ShardState;
-use crate::time::LogTime;
+use crate::time::{LogTime, WallTime};
 
 /// How often the child's cursor is logged in the parent, ms of log time.
 const COPIED_INTERVAL_MS: u64 = 10_000;
@@ -21,7 +21,7 @@ pub struct Order {
     /// Whether it should go on. After the seal it does in any case.
     pub is_wanted: bool,
     /// When its child was last recovered, if ever.
-    pub child_lost_until: LogTime,
+    pub child_lost_until: WallTime,
 }
 
 /// The parent at one applied position, on a replica that was confirmed as its leader afterwards (P7).
@@ -191,7 +191,7 @@ fn opening(parent: &Parent) -> Opening {
     Opening {
         floor: parent.routes.token_after(parent.state.epoch, parent.state.index),
         lift: parent.routes.lift,
-        lost_until: parent.split.get().map_or(LogTime::ZERO, |it| it.lost_until),
+        lost_until: parent.split.get().map_or(WallTime::ZERO, |it| it.lost_until),
         time: parent.stamp.max(parent.state.time),
         routes: parent.routes.table.clone(),
     }

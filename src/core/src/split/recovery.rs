@@ -5,7 +5,7 @@
 
 use super::slice::Slice;
 use super::state::{Attempt, DropCursor, FillCursor, Phase, ShardSplit, Split};
-use crate::time::LogTime;
+use crate::time::WallTime;
 
 /// What the map says of a shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ impl Place {
     #[must_use]
     pub fn recover(self, survivor: &ShardSplit) -> ShardSplit {
         let of = |attempt: Attempt, slice, phase| {
-            Split { slice, attempt: attempt.number, phase, since: 0, lost_until: LogTime::ZERO }.into()
+            Split { slice, attempt: attempt.number, phase, since: 0, lost_until: WallTime::ZERO }.into()
         };
         match self {
             Self::Founded => ShardSplit::default(),

@@ -4,7 +4,7 @@ use super::slice::Slice;
 use crate::address::Address;
 use crate::error::{ErrorCode, Invalid, Refusal};
 use crate::reply::Reply;
-use crate::time::LogTime;
+use crate::time::{LogTime, WallTime};
 use crate::{decode_checked, tagged};
 use bincode::{Decode, Encode};
 use std::sync::Arc;
@@ -172,7 +172,7 @@ pub struct Split {
     /// The entry that gave it this slice: a parent's `Seal`, or a child's `Open`. It is 0 if its log has no such entry.
     pub since: u64,
     /// Until when a lost child may have served addresses that this shard, or an ancestor, has resumed (P14).
-    pub lost_until: LogTime,
+    pub lost_until: WallTime,
 }
 
 impl Split {
@@ -198,7 +198,7 @@ impl ShardSplit {
     #[must_use]
     pub fn of_new_child(attempt: Attempt) -> Self {
         let phase = Phase::Filling(FillCursor::default());
-        Split { slice: attempt.child(), attempt: attempt.number, phase, since: 0, lost_until: LogTime::ZERO }
+        Split { slice: attempt.child(), attempt: attempt.number, phase, since: 0, lost_until: WallTime::ZERO }
             .into()
     }
 
@@ -221,7 +221,7 @@ impl ShardSplit {
             attempt: 0,
             phase: Phase::Whole,
             since: 0,
-            lost_until: LogTime::ZERO,
+            lost_until: WallTime::ZERO,
         })
     }
 

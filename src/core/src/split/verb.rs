@@ -9,7 +9,7 @@ use crate::record::Record;
 use crate::regions::{Lift, RegionVerb, RouteTable};
 use crate::tagged;
 use crate::text::Principal;
-use crate::time::LogTime;
+use crate::time::{LogTime, WallTime};
 use crate::token::Token;
 use bincode::{Decode, Encode};
 use std::sync::Arc;
@@ -45,11 +45,11 @@ pub enum SplitStep {
     /// Keeps the child from opening.
     Abandon,
     /// Makes a recovered parent serve both halves, since its child never opens. A lost group of it may have served until this time.
-    Resume(LogTime),
+    Resume(WallTime),
 }
 tagged!(SplitStep {
     1 => Begin, 2 => Fill(Fill), 3 => Copied(u64), 4 => Seal(FillCursor), 5 => Open(Opening), 6 => BeginDrop,
-    7 => Drop(DropPage), 8 => Cancel, 9 => Abandon, 10 => Resume(LogTime),
+    7 => Drop(DropPage), 8 => Cancel, 9 => Abandon, 10 => Resume(WallTime),
 });
 
 /// Records for a child.
@@ -73,7 +73,7 @@ pub struct Opening {
     /// Its lift. A refilled child is above the floor by its epoch, but its loss must end above the parent's tokens too.
     pub lift: Lift,
     /// Its [`super::Split::lost_until`].
-    pub lost_until: LogTime,
+    pub lost_until: WallTime,
     /// A stamp of the parent's leader, not before the seal.
     pub time: LogTime,
     /// The parent's region routes.

@@ -7,9 +7,10 @@
 use crate::command::Import;
 use crate::error::Invalid;
 use crate::outcome::OutcomeClass;
-use crate::record::{History, Lag, Matching, OpenCause, Record, State};
+use crate::record::{History, Matching, OpenCause, Record, State};
 use crate::reply::{Exists, Reply};
 use crate::time::LogTime;
+use crate::time_conversion::Lag;
 use crate::transition::{Scene, Transition};
 use std::cmp::Ordering;
 

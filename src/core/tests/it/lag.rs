@@ -2,7 +2,7 @@
 
 use crate::world::*;
 use hapax_core::command::Command;
-use hapax_core::{Lag, LogTime, Record, Revision, StateKind, Token};
+use hapax_core::{Lag, LogTime, Record, Revision, StateKind, Token, WallTime};
 
 const NOW: u64 = 1_000_000;
 
@@ -97,7 +97,7 @@ fn a_doubt_that_a_held_standby_exports_can_be_imported() {
 
 #[test]
 fn an_unnoticed_lag_counts_until_its_shard_would_have_caught_up() {
-    let after = |ms| Lag::unnoticed(LogTime(NOW), LogTime(NOW + ms));
+    let after = |ms| Lag::unnoticed(WallTime(NOW), WallTime(NOW + ms));
     assert_eq!(after(0), Some(Lag { now: LogTime(NOW - 4_999), ms: 4_999 }));
     assert_eq!([after(21 * 4_999 - 1), after(21 * 4_999)], [after(0), None]);
 }

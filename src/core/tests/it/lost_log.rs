@@ -2,7 +2,9 @@
 
 use crate::world::*;
 use hapax_core::regions::{Gap, date_doubt};
-use hapax_core::{Command, LogTime, ReadAt, ReadRights, Reply, StateKind, Token, Verb, read_get, read_lost};
+use hapax_core::{
+    Command, LogTime, ReadAt, ReadRights, Reply, StateKind, Token, Verb, WallTime, read_get, read_lost,
+};
 
 const END: u64 = 10 * LEASE;
 
@@ -18,7 +20,7 @@ fn dated(call: u8, sent: u64) -> Command {
 
 /// All up to this token is from before the loss.
 fn lost_after(token: Token) -> Gap {
-    Gap::assumed(LogTime(END), (token.as_u64() + 1).into())
+    Gap::assumed(WallTime(END), (token.as_u64() + 1).into())
 }
 
 fn at(time: u64) -> ReadAt {
@@ -78,7 +80,7 @@ fn a_doubt_from_before_a_gap_is_no_older_than_its_end() {
     };
     for reply in [claimed, got] {
         assert_eq!(since(reply.clone(), lost_after(token)), END);
-        assert_eq!(since(reply, Gap::assumed(LogTime(END), token)), 1 + LEASE);
+        assert_eq!(since(reply, Gap::assumed(WallTime(END), token)), 1 + LEASE);
     }
 }
 

@@ -169,7 +169,7 @@ fn until_all_is_counted_only_what_counts_against_a_quota_is_refused() {
     let ask = |quotas: &mut Quotas, key: &str, limits, mode| {
         let command = at("acme", key, claim_with(2, |claim| claim.terms.mode = mode));
         let found = world.records.0.get(&command.address).map(|record| &**record);
-        quotas.refuse(&command, found, limits, 1, LogTime(1010))
+        quotas.refuse(&command, found, limits, 1, 0, LogTime(1010))
     };
     let is_passing = |reply: Option<Reply>| match reply {
         Some(Reply::Error(refusal)) => refusal.code == ErrorCode::Unavailable && refusal.definite,
@@ -203,6 +203,6 @@ fn a_quota_that_is_full_by_half_of_the_count_is_full() {
     add(&mut quotas, &page, read(&world, &page));
     assert!(!quotas.is_counted());
     let limits = QuotaLimits { max_inflight: Some(PAGE as u64), max_records: None };
-    let refused = quotas.refuse(&at("acme", "new", claim(2)), None, limits, 1, LogTime(1010));
+    let refused = quotas.refuse(&at("acme", "new", claim(2)), None, limits, 1, 0, LogTime(1010));
     assert!(matches!(refused, Some(Reply::Error(refusal)) if refusal.code == ErrorCode::Quota));
 }

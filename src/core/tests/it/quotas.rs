@@ -109,7 +109,7 @@ fn a_reset_counts_out_everything() {
 fn check(ledger: &QuotaLedger, world: &World, key: &str, limits: QuotaLimits) -> Result<(), Refusal> {
     let address = address_of("acme/m1", "pay", key);
     let found = world.records.0.get(&address).map(|record| &**record);
-    ledger.check(&address, found, limits, 1)
+    ledger.check(&address, found, limits, 1, 0)
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn each_shard_keeps_its_share_rounded_up() {
     let (mut world, mut ledger) = (World::new(), QuotaLedger::new());
     follow(&mut world, &mut ledger, 1000, &at("a", claim(1)));
     let limits = QuotaLimits { max_inflight: Some(5), max_records: None };
-    let check = |shards| ledger.check(&address(), None, limits, shards);
+    let check = |shards| ledger.check(&address(), None, limits, shards, 0);
     assert!(check(4).is_ok());
     assert!(check(5).is_err());
 }

@@ -2,7 +2,7 @@
 
 use crate::world::*;
 use hapax_core::policy::OnLapse;
-use hapax_core::{Command, LogTime, OutcomeClass, Record, Reply, Revision, Token};
+use hapax_core::{Command, LogTime, OutcomeClass, Record, Reply, Revision, Token, WallTime};
 use proptest::prelude::*;
 use std::sync::Arc;
 
@@ -153,7 +153,7 @@ fn after_a_restore_a_revision_that_was_first_sent_before_it_is_too_old() {
     let mut world = World::new();
     let token = world.grant(1, &claim(1, 7, 1));
     world.run(1, &complete(token));
-    let seeded = hapax_core::regions::Gap::assumed(LogTime(5), u64::MAX.into());
+    let seeded = hapax_core::regions::Gap::assumed(WallTime(5), u64::MAX.into());
     let at = hapax_core::ReadAt { applied: LogTime(6), stamp: LogTime(6) };
     let lost = |command| {
         hapax_core::read_lost(world.record(), &hapax_core::Command { format: 4, ..command }, at, seeded)

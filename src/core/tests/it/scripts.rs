@@ -78,8 +78,9 @@ impl Script {
     fn restore(&mut self) {
         self.records = self.backup.clone();
         self.state.epoch += 1;
-        self.losses = Losses::restored(Some(&self.losses), None, self.wall());
-        self.lost = Token::of_grant(self.state.epoch, 0, 0).map(|floor| Gap::assumed(self.wall(), floor));
+        self.losses = Losses::restored(Some(&self.losses), None, self.wall().as_wall_time());
+        self.lost = Token::of_grant(self.state.epoch, 0, 0)
+            .map(|floor| Gap::assumed(self.wall().as_wall_time(), floor));
     }
 
     /// Sets the records back to the backup, and declares that loss.
@@ -87,7 +88,7 @@ impl Script {
         self.records = self.backup.clone();
         let floor =
             self.routes.token_after(self.state.epoch, self.state.index).next_epoch().ok_or("no epoch")?;
-        self.losses.declare(self.wall(), floor);
+        self.losses.declare(self.wall().as_wall_time(), floor);
         self.lost = self.losses.declared();
         self.apply(RegionVerb::DeclareLoss(floor).on(RegionVerb::register("routes")?))?;
         Ok(String::new())
@@ -99,7 +100,7 @@ impl Script {
 
         let mut told = String::new();
         for (address, record) in self.records.0.clone() {
-            let known = self.losses.over(&address, self.lost, self.wall());
+            let known = self.losses.over(&address, self.lost, self.wall().as_wall_time());
             if record.is_only_suspect() && !known.may_lack(None, &address) {
                 told += &format!("{} ", tell::token(record.token, &self.tokens));
                 told += &self.apply(RegionVerb::ClearImported(record.token).on(address))?;
@@ -113,7 +114,7 @@ impl Script {
         self.last = Some(command.clone());
         match &mut command.verb {
             Verb::Claim(claim) if self.lost.is_some() => {
-                let known = self.losses.over(&command.address, self.lost, self.wall());
+                let known = self.losses.over(&command.address, self.lost, self.wall().as_wall_time());
                 claim.gaps =
                     Some(Box::new(KnownGaps { retention_max_ms: self.policy.retention_max_ms, ..known }));
             }

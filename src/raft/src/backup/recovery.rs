@@ -8,7 +8,7 @@ use crate::router::Router;
 use crate::shard::replica::replicas::Replicas;
 use crate::shard::replica::seed;
 use crate::shard::tasks::health_watch::of_group;
-use hapax_core::LogTime;
+use hapax_core::WallTime;
 use hapax_host::env::blocking;
 use hapax_store::log::GroupId;
 use hapax_wire::client::admin::{Inventory, StoredReplica};
@@ -34,7 +34,7 @@ pub fn inventory(replicas: &Replicas) -> Result<Inventory, MapError> {
     let stored = context.log.groups().into_iter().filter(is_kept);
     Ok(Inventory {
         node: context.config.node,
-        now: LogTime(context.env.clock.wall_ms()),
+        now: WallTime(context.env.clock.wall_ms()),
         map: map.to_bytes()?.into(),
         connected: map.nodes.iter().map(|node| node.id).filter(|node| context.links.is_up(*node)).collect(),
         replicas: blocking(|| stored.map(|id| describe(replicas, id)).collect()),
@@ -78,7 +78,7 @@ pub async fn recover_meta(router: &Arc<Router>, version: u64) -> Result<(), Edit
     if matches!(timeout(META_QUORUM_TIMEOUT, prove(router, version)).await, Ok(Ok(()))) {
         return Err(MapError::Rule("the meta shard has a quorum: it needs no recovery".to_owned()).into());
     }
-    let now = LogTime(context.env.clock.wall_ms());
+    let now = WallTime(context.env.clock.wall_ms());
     let recovered = context.map.now().recovered(context.config.node, now, context.env.random_u64())?;
     if !context.map.take_if(recovered, |own| own == version).await? {
         return Err(

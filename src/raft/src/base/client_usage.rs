@@ -20,6 +20,7 @@ const CALL_RATE_INTERVAL: Duration = Duration::from_secs(1);
 pub struct Usage {
     connections: AtomicUsize,
     http_connections: AtomicUsize,
+    http_waiting: AtomicUsize,
     waiting: AtomicUsize,
     bytes: AtomicUsize,
     /// The calls left in this second, and when that was computed.
@@ -51,6 +52,12 @@ impl Usage {
     #[must_use]
     pub fn connect_http(self: &Arc<Self>, all: usize) -> Option<Used> {
         self.take(|usage| &usage.http_connections, all)
+    }
+
+    /// Takes one of the `all` connections of the HTTP API on which calls may wait; `None` if this client has half of them.
+    #[must_use]
+    pub fn wait_over_http(self: &Arc<Self>, all: usize) -> Option<Used> {
+        self.take(|usage| &usage.http_waiting, all)
     }
 
     /// Takes one of the `all` slots for waiting calls; `None` if this client has half of them.

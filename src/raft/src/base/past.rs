@@ -7,7 +7,7 @@ use super::atomic_file::{AtomicFileError, Kind};
 use super::policies::ActivePolicies;
 use hapax_core::past::{Memories, Past, Remembered, SharedTenants};
 use hapax_core::regions::Prefix;
-use hapax_core::{Address, LogTime};
+use hapax_core::{Address, LogTime, WallTime};
 use hapax_host::env::aside;
 use hapax_store::disk::Disk;
 use std::io;
@@ -55,7 +55,7 @@ impl KnownPast {
     }
 
     /// Adds what another node of the cluster knows.
-    pub(crate) fn hear(&mut self, theirs: &Past, now: LogTime) {
+    pub(crate) fn hear(&mut self, theirs: &Past, now: WallTime) {
         self.past.remembered.hear(&theirs.remembered, &Prefix::ALL, (now, None), &self.policies.memories);
         self.past.shared.hear(&theirs.shared);
     }
@@ -65,14 +65,14 @@ impl KnownPast {
         &mut self,
         theirs: &Remembered,
         prefix: &Prefix,
-        now: LogTime,
-        end: Option<LogTime>,
+        now: WallTime,
+        end: Option<WallTime>,
     ) {
         self.past.remembered.hear(theirs, prefix, (now, end), &self.policies.memories);
     }
 
     /// Notes the policies that are in force from `now` on.
-    pub(crate) fn follow(&mut self, policies: Arc<ActivePolicies>, now: LogTime) {
+    pub(crate) fn follow(&mut self, policies: Arc<ActivePolicies>, now: WallTime) {
         if !Arc::ptr_eq(&self.policies, &policies) {
             self.past.remembered.replace(&policies.memories, now);
             self.policies = policies;
@@ -95,7 +95,7 @@ impl PastFile {
         disk: Arc<dyn Disk>,
         dir: &Path,
         policies: Arc<ActivePolicies>,
-        now: LogTime,
+        now: WallTime,
     ) -> Result<Self, AtomicFileError> {
         let path = dir.join(FILE_NAME);
         let mut saved: Past = KIND.load(disk.as_ref(), &path)?.unwrap_or_default();

@@ -1,7 +1,8 @@
 //! What all parts of a node know of regions: the configuration, the applied routes, and counts.
 
 use hapax_core::regions::{GapReply, Prefix, RouteTable, is_undated};
-use hapax_core::{Change, Reply, Step, Verb};
+use hapax_core::{Change, LogTime, Reply, Step, Verb, WallTime};
+use hapax_host::env::Env;
 use hapax_wire::ClusterId;
 use parking_lot::{Mutex, RwLock};
 use std::collections::BTreeMap;
@@ -91,6 +92,34 @@ impl UncheckedRoutes {
     }
 }
 
+/// The latest time that another region's clock may show. It tells a wall clock that was set back from a log time that is ahead.
+#[derive(Debug, Default)]
+pub struct ConfirmedTime(Mutex<Option<(WallTime, u64)>>);
+
+impl ConfirmedTime {
+    /// Notes the time that the coordinator has named, asked at this boot time.
+    pub fn note(&self, time: WallTime, asked_boot_ms: u64) {
+        *self.0.lock() = Some((time, asked_boot_ms));
+    }
+
+    /// The time by which a shard with this stamp judges horizons.
+    #[must_use]
+    pub fn time_of_horizons(&self, stamp: LogTime, env: &Env) -> WallTime {
+        let confirmed = self.0.lock().map(|(time, boot_ms)| {
+            let elapsed_ms = env.clock.boot_ms().saturating_sub(boot_ms);
+            time.after(elapsed_ms + elapsed_ms / 20)
+        });
+        time_of_horizons(stamp, WallTime(env.clock.wall_ms()), confirmed)
+    }
+}
+
+/// Rule 1 of the regions: the later of log time and the wall clock, unless the other regions have `confirmed` that log time is ahead.
+#[must_use]
+pub fn time_of_horizons(stamp: LogTime, wall: WallTime, confirmed: Option<WallTime>) -> WallTime {
+    let stamp = stamp.as_wall_time();
+    wall.max(confirmed.map_or(stamp, |confirmed| stamp.min(confirmed)))
+}
+
 /// What a node counts for a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RouteCount {
@@ -117,6 +146,8 @@ pub struct NodeRoutes {
     pub applied: AppliedRoutes,
     /// Those that it does not serve yet.
     pub unchecked: UncheckedRoutes,
+    /// What the other regions' clocks show, while a log time here is ahead.
+    pub confirmed: ConfirmedTime,
     counts: Mutex<BTreeMap<Prefix, BTreeMap<RouteCount, u64>>>,
 }
 

@@ -97,7 +97,7 @@ fn sample(router: &Router) -> Sample {
     Sample {
         replicas: replicas.len() as u64,
         records: replicas.iter().map(|it| super::splits::records(it)).sum(),
-        bytes: router.context().records.size_bytes(),
+        bytes: router.context().records.last_size_bytes(),
     }
 }
 

@@ -101,7 +101,7 @@ pub fn node(replicas: &Replicas) -> NodeStatus {
         shards,
         engine: EngineStatus {
             name: context.engine.to_owned(),
-            figures: vec![figure("size_bytes", context.records.size_bytes())],
+            figures: vec![figure("size_bytes", context.records.last_size_bytes())],
         },
         log: [
             figure("segments_live", log.segments_live),

@@ -1,11 +1,12 @@
 //! Heartbeats from a peer's leaders: each is passed to its group, which answers independently.
 //!
-//! Contract: no group waits for another. A leader gives up a heartbeat when the next one is due, and a group with a
-//! slow disk answers late. So the answers that are ready soon share a frame, and later ones are sent as they come.
+//! Contract: no group waits for another, and none for a disk that is merely slow. One that saves a vote answers late.
+//! So the answers that are ready soon share a frame, and later ones are sent as they come.
 
 use crate::base::types::Types;
 use crate::inbound::replies::Replies;
 use crate::shard::consensus::convert::{outcome, to_log_id, vote};
+use crate::shard::health::disk::Disk;
 use crate::shard::replica::Replica;
 use crate::shard::replica::replicas::Replicas;
 use futures_util::stream::FuturesUnordered;
@@ -17,19 +18,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// Timeout for a group's answer.
-const GROUP_ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
-
 /// Answers the heartbeats of one frame.
 pub(super) async fn answer(replicas: Arc<Replicas>, rpc: u64, beats: Beats, replies: Replies) {
-    let soon = Duration::from_millis(replicas.context().config.timing.heartbeat_ms / 5);
+    let context = replicas.context();
+    let soon = Duration::from_millis(context.config.timing.heartbeat_ms / 5);
+    let within = Duration::from_millis(context.config.timing.rpc_ms);
+    let can_write = !matches!(context.health.disk(), Disk::Stalled | Disk::Full);
     let answers = beats.beats.into_iter().map(|beat| {
         let replica = replicas.by_id(beat.shard, beat.to);
         async move {
             let outcome = match replica {
                 None => Some(AppendOutcome::Gone),
                 Some(replica) => {
-                    timeout(GROUP_ANSWER_TIMEOUT, answer_one(&replica, &beat)).await.unwrap_or_default()
+                    timeout(within, answer_one(&replica, &beat, can_write)).await.unwrap_or_default()
                 }
             };
             outcome.map(|outcome| BeatReply { shard: beat.shard, to: beat.to, outcome })
@@ -39,7 +40,7 @@ pub(super) async fn answer(replicas: Arc<Replicas>, rpc: u64, beats: Beats, repl
     in_parts(answers, soon, |part| replies.send(rpc, BeatReplies { replies: part })).await;
 }
 
-async fn answer_one(replica: &Replica, beat: &Beat) -> Option<AppendOutcome> {
+async fn answer_one(replica: &Replica, beat: &Beat, can_write: bool) -> Option<AppendOutcome> {
     let request = AppendEntriesRequest::<Types> {
         vote: vote(beat.ballot),
         prev_log_id: beat.prev.map(to_log_id),
@@ -55,7 +56,9 @@ async fn answer_one(replica: &Replica, beat: &Beat) -> Option<AppendOutcome> {
 
     // A leader takes an answer to mean that the replica can write: it hands over to it, and counts it as a sound voter.
     // openraft does not wait for entries after `prev`.
-    replica.state().appends.wait_for_queued().await;
+    if !can_write {
+        replica.state().appends.wait_for_queued().await;
+    }
     Some(outcome)
 }
 

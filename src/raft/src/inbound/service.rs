@@ -310,7 +310,9 @@ async fn answer_vote(replicas: Arc<Replicas>, rpc: u64, ask: Vote, replies: Repl
     match result {
         Ok(answer) => {
             let last = answer.last_log_id.as_ref().map(to_position);
-            let answer = VoteAnswer { ballot: ballot(&answer.vote), last, granted: answer.vote_granted };
+            let granted =
+                answer.vote_granted && (!ask.pre || replica.state().elections.is_open(Instant::now()));
+            let answer = VoteAnswer { ballot: ballot(&answer.vote), last, granted };
             replies.send(rpc, VoteReply::Answer(answer));
         }
         Err(error) => replies.refuse(rpc, Refusal::indefinite(ErrorCode::Unavailable, error.to_string())),

@@ -38,6 +38,9 @@ pub(super) async fn carry_out(
         }
         Task::Status => RoutesReply::Status(status::of(&*supervisor.coordinator()?)),
         Task::Unchecked => RoutesReply::Unchecked(supervisor.coordinator()?.unchecked()),
+        Task::Time => RoutesReply::Time(
+            supervisor.coordinator()?.confirmed_time().ok_or_else(|| unavailable("no other region votes"))?,
+        ),
         Task::RoutesOf(name) => RoutesReply::Region(RegionReply::Routes(
             founding::routes_of(&*supervisor.coordinator()?, &name).await?,
         )),

@@ -10,8 +10,9 @@ use super::register::Register;
 use super::rules::{self, Entry, Event, FeedProgress, Known, KnownRoute, LastReport, Ledger};
 use super::spawn::StopOnDrop;
 use crate::base::policies::ActivePolicies;
-use hapax_core::regions::RouteTable;
-use hapax_core::{LogTime, META_SHARD, Refusal};
+use crate::base::routes::time_of_horizons;
+use hapax_core::regions::{RouteTable, losses};
+use hapax_core::{META_SHARD, Refusal, WallTime};
 use hapax_host::stop::StopFlag;
 use hapax_wire::region::Report;
 use parking_lot::Mutex;
@@ -30,6 +31,8 @@ pub(super) const SEAL_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug, Default)]
 pub(super) struct Member {
     pub(super) heard: Option<LastReport>,
+    /// When the ballot left that it has last answered.
+    pub(super) asked: Option<Instant>,
     pub(super) skew_ms: Option<u64>,
     pub(super) error: Option<String>,
 }
@@ -246,8 +249,26 @@ impl Coordinator {
         }
     }
 
+    /// The latest time that the clock of this region or of a member that votes may show. `None` if no member votes, unless an
+    /// operator has forced this region to do without.
+    pub(super) fn confirmed_time(&self) -> Option<WallTime> {
+        let is_forced = self.committed().entries().iter().any(Entry::is_forced);
+        let live = self.live.lock();
+        let voting = live.values().flat_map(|it| it.members.values()).filter(|it| it.error.is_none());
+        let theirs =
+            voting.filter_map(|it| Some(it.heard?.report.time.after(millis(it.asked?.elapsed())))).max();
+        (is_forced || theirs.is_some()).then(|| self.region.now().max(theirs.unwrap_or_default()))
+    }
+
+    /// The time by which the shards of this node judge horizons.
+    pub(super) fn time_of_horizons(&self) -> WallTime {
+        let confirmed =
+            self.confirmed_time().filter(|_| self.region.context().links.format() >= losses::FORMAT);
+        time_of_horizons(self.region.latest_log_time(), self.region.now(), confirmed)
+    }
+
     /// When a data shard was last recovered or restored.
-    fn data_seeded(&self) -> LogTime {
+    fn data_seeded(&self) -> WallTime {
         let map = self.region.context().map.now();
         let seeds = map.rows.iter().filter(|row| row.shard != META_SHARD).filter_map(|row| row.lineage.seed);
         seeds.map(|seed| seed.at).max().unwrap_or_default()
@@ -261,7 +282,7 @@ impl Coordinator {
 
     pub(super) fn known_route(&self, entry: &Entry) -> KnownRoute {
         let ours = self.region.context().map.policies();
-        let began = || LogTime(self.region.now().0.saturating_sub(millis(self.began.elapsed())));
+        let began = || WallTime(self.region.now().0.saturating_sub(millis(self.began.elapsed())));
         let unchecked_since = self.region.context().routes.unchecked.contains(entry.route().id).then(began);
 
         let live = self.live.lock();

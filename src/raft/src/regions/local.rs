@@ -7,7 +7,7 @@ use crate::base::routes::{RegionConfig, RegionPeer};
 use crate::router::Router;
 use crate::shard::context::Context;
 use hapax_core::regions::Prefix;
-use hapax_core::{ErrorCode, LogTime, Refusal};
+use hapax_core::{ErrorCode, LogTime, Refusal, WallTime};
 use hapax_host::stop::StopFlag;
 use hapax_wire::map::PackedPolicies;
 use hapax_wire::region::Description;
@@ -67,8 +67,15 @@ impl LocalRegion {
     }
 
     /// The wall clock.
-    pub(super) fn now(&self) -> LogTime {
-        LogTime(self.context().env.clock.wall_ms())
+    pub(super) fn now(&self) -> WallTime {
+        WallTime(self.context().env.clock.wall_ms())
+    }
+
+    /// The latest log time among the data shards of this node.
+    pub(super) fn latest_log_time(&self) -> LogTime {
+        let replicas = self.router.replicas().running();
+        let of_data = replicas.iter().filter(|it| it.state().shard != hapax_core::META_SHARD);
+        of_data.filter_map(|it| it.state().lag()).map(|lag| lag.now).max().unwrap_or_default()
     }
 
     /// The links to a region that may share a route with this prefix.
@@ -108,8 +115,8 @@ impl LocalRegion {
     }
 
     /// When a shard was last recovered or restored; zero if it never was.
-    pub(super) fn seeded(&self, shard: u32) -> LogTime {
-        self.context().map.row(shard).and_then(|row| row.lineage.seed).map_or(LogTime::ZERO, |seed| seed.at)
+    pub(super) fn seeded(&self, shard: u32) -> WallTime {
+        self.context().map.row(shard).and_then(|row| row.lineage.seed).map_or(WallTime::ZERO, |seed| seed.at)
     }
 }
 

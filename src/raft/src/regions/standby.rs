@@ -171,7 +171,11 @@ impl Frame {
             context.links.format(),
         );
         let Ok(Prepared::Command { command, .. }) = prepared else { return None };
-        let reply = hapax_core::read_verb(Some(&*found?), &command, ReadAt { applied: at.time, stamp: now })?;
+        let reply = hapax_core::read_verb(
+            Some(&*found?),
+            &command,
+            ReadAt { applied: at.time, stamp: now.as_log_time() },
+        )?;
         let index = at.position.map_or(0, |position| position.index);
         let witness = Witness { shard, index, position: 0, time: at.time, basis: Basis::Stale };
         matches!(reply, Reply::Replayed(_)).then_some((Answer { reply, witness: Some(witness) }, shard))

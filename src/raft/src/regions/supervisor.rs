@@ -5,7 +5,7 @@ use super::local::LocalRegion;
 use super::refusals::unavailable;
 use super::rules::Event;
 use super::spawn::{StopOnDrop, spawn_until};
-use super::tasks::{ballots, descriptions, feed_pull, founding, publish, start_check, sweeps};
+use super::tasks::{ballots, descriptions, feed_pull, founding, publish, start_check, sweeps, time_check};
 use hapax_core::{META_SHARD, Refusal};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -32,6 +32,7 @@ impl Supervisor {
     pub(super) async fn run(&self, region: &Arc<LocalRegion>) {
         spawn_until(&region.stop, founding::ask_regions(Arc::clone(region)));
         spawn_until(&region.stop, start_check::run(Arc::clone(region)));
+        spawn_until(&region.stop, time_check::run(Arc::clone(region)));
 
         let mut changes = region.context().leader_changes.subscribe();
         while !region.stop.is_up() {

@@ -28,7 +28,7 @@ use futures_util::future::BoxFuture;
 use hapax_core::regions::losses;
 use hapax_core::{
     Access, Answer, Command, Dated, ErrorCode, LeaderHint, LogTime, META_SHARD, Prepared, ReadRights,
-    Refusal, Reply, Trace, Verb, prepare_request,
+    Refusal, Reply, Trace, Verb, WallTime, prepare_request,
 };
 use hapax_store::address_map::AddressSet;
 use hapax_wire::ids::{NodeId, ReplicaId};
@@ -295,7 +295,7 @@ impl Router {
                     let earlier = claim.first_sent.and_then(forgotten_at);
                     claim.forgotten_at = earlier.into_iter().chain(claim.forgotten_at).min();
 
-                    let wall = || LogTime(self.context().env.clock.wall_ms());
+                    let wall = || WallTime(self.context().env.clock.wall_ms());
                     if claim.first_sent.is_some()
                         && let Some(table) = self.context().routes.applied.table()
                         && table.may_have_forgotten(&command.address, claim, wall())
@@ -328,7 +328,7 @@ impl Router {
         Some(QueuedCall { caller, id, verb, arrived, deadline, wait_until, share, trace, stopwatch, work })
     }
 
-    /// Adds to a command what only the leader knows: the gaps over a claim, and how far the wall clock is ahead of log time.
+    /// Adds to a command what only the leader knows: the gaps over a claim, and how the wall clocks differ from log time.
     fn note_gaps(
         &self,
         shard: u32,
@@ -350,7 +350,7 @@ impl Router {
                     let end = queued.after(claim.terms.retention_success_ms).after(claim.terms.memory_ms);
                     let end =
                         known.forgotten_at(&command.address, *queued, policies).map_or(end, |it| it.min(end));
-                    if end.has_passed_at(LogTime(self.context().env.clock.wall_ms())) {
+                    if end.as_wall_time().has_passed_at(WallTime(self.context().env.clock.wall_ms())) {
                         *queued = LogTime::ZERO;
                     }
                 }
@@ -358,6 +358,9 @@ impl Router {
             Verb::Import(import) => {
                 if let Some(lag) = replica().and_then(|it| it.state().lag()) {
                     import.allow_for(lag);
+                }
+                if let Some(ahead) = replica().and_then(|it| it.state().ahead()).filter(|it| it.is_far()) {
+                    import.record = import.record.clone().by_log_time(ahead);
                 }
             }
             _ => {}

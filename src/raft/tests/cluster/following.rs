@@ -44,8 +44,7 @@ async fn a_follower_applies_the_entries_that_it_has_beyond_a_snapshot() {
     let cluster = Cluster::form(1).await;
     let links = Arc::clone(&cluster.node(0).node.context().links);
     let me = NodeId::from_u64(1 << 20).replica(0);
-    let network =
-        NetworkFactory::new(0, me, links, Timing::default(), StopFlag::new(), Arc::default(), Arc::default());
+    let network = network_of(me, links, Timing::default());
     let (_follower, log, machine) = Builder::default().build().await.unwrap();
     let follower = RaftGroup::new(me.as_u64(), Arc::default(), network, log, machine).await.unwrap();
 
@@ -93,8 +92,7 @@ async fn a_heartbeat_without_a_reply_is_given_up_long_before_an_append() {
     cluster.wait("the link is up", |it| links.get(it.homes[1].id).is_some_and(|link| link.is_up())).await;
     let timing = Timing { rpc_ms: 600_000, ..Timing::default() };
     let me = cluster.homes[0].id.replica(0);
-    let mut network =
-        NetworkFactory::new(0, me, links, timing, StopFlag::new(), Arc::default(), Arc::default());
+    let mut network = network_of(me, links, timing);
     let mut client = network.new_heartbeat_client(cluster.homes[1].id.replica(0).as_u64(), &()).await;
 
     cluster.hold(0, 1, true, false);
@@ -103,4 +101,22 @@ async fn a_heartbeat_without_a_reply_is_given_up_long_before_an_append() {
         AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
     let reply = client.append_entries(heartbeat, RPCOption::new(Duration::ZERO)).await;
     assert!(matches!(reply, Err(RPCError::Timeout(_))), "{reply:?}");
+}
+
+fn network_of(
+    me: hapax_wire::ids::ReplicaId,
+    links: Arc<hapax_raft::transport::links::Links>,
+    timing: Timing,
+) -> NetworkFactory {
+    NetworkFactory {
+        shard: 0,
+        me,
+        links,
+        timing,
+        damaged: StopFlag::new(),
+        retained_log: Arc::default(),
+        dispute: Arc::default(),
+        elections: Arc::default(),
+        last_applied: Arc::default(),
+    }
 }

@@ -5,7 +5,7 @@ use crate::growing::{EDIT_TIMEOUT, check_records, grown, hold_child, listed, ord
 use crate::harness::{Cluster, Setup};
 use crate::storing::fill;
 use hapax_core::split::Phase;
-use hapax_core::{Address, LogTime, META_SHARD, Reply};
+use hapax_core::{Address, LogTime, META_SHARD, Reply, WallTime};
 use hapax_raft::backup::recovery::{inventory, recover_meta};
 use hapax_wire::map::{Change, Row};
 
@@ -27,7 +27,10 @@ async fn recover_apart(cluster: &mut Cluster, survivor: usize, apart_ms: u64, ha
         let from = stored.iter().find(|it| it.shard == row.shard && it.last.is_some()).map(|it| it.replica);
         let from = from.filter(|_| has_parent || row.shard != 0);
         let at = if row.shard == 0 { LogTime(now.0 - apart_ms) } else { now };
-        Change::Recover { shard: row.shard, seed: row.next_seed(cluster.homes[survivor].id, from, at) }
+        Change::Recover {
+            shard: row.shard,
+            seed: row.next_seed(cluster.homes[survivor].id, from, at.as_wall_time()),
+        }
     };
 
     let mut changes: Vec<Change> = lost.iter().map(|i| Change::Lost { id: cluster.homes[*i].id }).collect();
@@ -148,7 +151,7 @@ async fn a_survivor_from_before_a_split_keeps_only_its_half() {
     grown(&cluster, 2).await;
     let node = &cluster.node(0).node;
     let now = LogTime(node.context().env.clock.wall_ms());
-    let seed = node.map().rows[0].next_seed(before.node(), Some(before), now);
+    let seed = node.map().rows[0].next_seed(before.node(), Some(before), now.as_wall_time());
     node.edit(&[Change::Recover { shard: 0, seed }], EDIT_TIMEOUT).await.unwrap();
 
     cluster
@@ -171,7 +174,7 @@ async fn a_child_that_is_recovered_from_nothing_grants_above_its_earlier_tokens(
 
     let node = &cluster.node(0).node;
     let seed =
-        node.map().rows[1].next_seed(cluster.homes[0].id, None, LogTime(node.context().env.clock.wall_ms()));
+        node.map().rows[1].next_seed(cluster.homes[0].id, None, WallTime(node.context().env.clock.wall_ms()));
     node.edit(&[Change::Recover { shard: 1, seed }], EDIT_TIMEOUT).await.unwrap();
     cluster
         .wait("the seed is the replica", |_| {

@@ -2,7 +2,7 @@
 
 use crate::asks::{ask_node, claim, claim_sent_at, complete, get, token_of};
 use crate::harness::{Cluster, Setup};
-use hapax_core::{LogTime, Reply, StateKind};
+use hapax_core::{LogTime, Reply, StateKind, WallTime};
 use hapax_raft::backup::recovery::{inventory, recover_meta};
 use hapax_raft::cluster::map_edit::prove;
 use hapax_raft::cluster::moves::Decision;
@@ -14,7 +14,7 @@ pub(crate) fn order(cluster: &Cluster, i: usize) -> Change {
     let node = &cluster.node(i).node;
     let (map, now) = (node.map(), LogTime(node.context().env.clock.wall_ms()));
     let from = node.replicas().placement(0).unwrap().replica;
-    Change::Recover { shard: 0, seed: map.rows[0].next_seed(from.node(), Some(from), now) }
+    Change::Recover { shard: 0, seed: map.rows[0].next_seed(from.node(), Some(from), now.as_wall_time()) }
 }
 
 async fn state(cluster: &Cluster, i: usize, key: &str) -> StateKind {
@@ -88,7 +88,7 @@ async fn an_old_leader_and_the_map_of_another_recovery_change_nothing() {
             && Decision::new(node.context(), &leader, &recovered, None).is_none()
     );
 
-    let [own, other] = [1, 2].map(|random| founded.recovered(id, LogTime(1), random).unwrap());
+    let [own, other] = [1, 2].map(|random| founded.recovered(id, WallTime(1), random).unwrap());
     node.context().map.take(own).await.unwrap();
     assert!(node.context().map.take(other).await.is_err());
 }

@@ -105,7 +105,7 @@ impl ReplicaView for Fake {
         if self.has_horizon_passed { Admission::OnlyComplete(refusal) } else { Admission::All }
     }
 
-    fn refuse_by_quota(&self, _: &Command, _: Option<&Record>, _: QuotaLimits) -> Option<Reply> {
+    fn refuse_by_quota(&self, _: &Command, _: Option<&Record>, _: QuotaLimits, _: u64) -> Option<Reply> {
         None
     }
 

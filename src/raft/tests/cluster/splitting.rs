@@ -9,7 +9,7 @@ use crate::node::Storage;
 use crate::storing::{fill, keeps_little, purged};
 use hapax_core::regions::ShardRoutes;
 use hapax_core::split::{self, Attempt, Child, Next, Order, ShardSplit, Slice, SplitStep, SplitVerb};
-use hapax_core::{Address, Ask, LogTime, Record, Records, Reply, ShardState, State, apply_entry};
+use hapax_core::{Address, Ask, LogTime, Record, Records, Reply, ShardState, State, WallTime, apply_entry};
 use hapax_raft::base::codec::encode_payload;
 use hapax_raft::base::types::{Payload, Proposal};
 use hapax_raft::shard::replica::seed::SeedWriter;
@@ -71,8 +71,7 @@ impl Driver {
 
     async fn next(&self, cluster: &Cluster, i: usize) -> Result<Next, StepError> {
         let node = &cluster.node(i).node;
-        let order =
-            Order { attempt: attempt(), is_wanted: true, child_lost_until: hapax_core::LogTime::ZERO };
+        let order = Order { attempt: attempt(), is_wanted: true, child_lost_until: WallTime::ZERO };
         let child = Child::Known { split: self.split.clone(), has_voters: true };
         split_step::next(node.context(), &node.replicas().of(0).unwrap(), order, child).await
     }
@@ -260,7 +259,7 @@ async fn a_seed_marks_a_running_claim_that_came_by_a_fill() {
     log.purge_to(start).await.unwrap();
     log.append(vec![LogEntry { term: 1, index: 2, payload }], Box::new(drop)).await.unwrap();
 
-    let seed = Seed { replica: cluster.homes[0].id.replica(1), from: None, epoch: 1, at: LogTime::ZERO };
+    let seed = Seed { replica: cluster.homes[0].id.replica(1), from: None, epoch: 1, at: WallTime::ZERO };
     let mut writer = SeedWriter::begin(&node.log, store, 1, seed).unwrap().unwrap();
     writer.copy(records.view().unwrap().chunks()).await.unwrap();
     writer.replay(&log).await.unwrap();

@@ -2,7 +2,7 @@
 //!
 //! Only the end counts: no restore comes before it, and a lag shrinks.
 
-use hapax_core::{Lag, LogTime};
+use hapax_core::{Lag, WallTime};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -17,11 +17,11 @@ pub struct Lags {
 
 impl super::Manifest {
     /// The lag that a restore at `now` must allow for in the file of this shard.
-    pub(crate) fn lag(&self, shard: u32, now: LogTime) -> Option<Lag> {
+    pub(crate) fn lag(&self, shard: u32, now: WallTime) -> Option<Lag> {
         let at_ms = self.lags.at_ms.max(self.began_ms);
         match self.lags.held_ms.get(&shard) {
-            Some(&ms) => Some(Lag { now: LogTime(at_ms.saturating_sub(ms)), ms }),
-            None => Lag::unnoticed(LogTime(at_ms), now),
+            Some(&ms) => Some(Lag::of(ms, WallTime(at_ms))),
+            None => Lag::unnoticed(WallTime(at_ms), now),
         }
     }
 }

@@ -14,7 +14,7 @@ pub mod series;
 use crate::text::sha256;
 use crate::text::values::show_hex;
 use anyhow::{Context as _, bail, ensure};
-use hapax_core::LogTime;
+use hapax_core::WallTime;
 use hapax_core::split::Slice;
 use hapax_store::disk::{Disk as _, RealDisk, read_file, replace_file};
 use hapax_store::records::SnapshotReader;
@@ -74,9 +74,9 @@ impl Manifest {
     }
 
     /// It has all that was acknowledged before this time; `None` if a copy of a route is partial or has a gap.
-    pub(crate) fn whole_until(&self) -> Option<LogTime> {
+    pub(crate) fn whole_until(&self) -> Option<WallTime> {
         let copies = self.routes.iter().map(|copy| copy.reached_ms.filter(|_| copy.gap_ends_ms.is_empty()));
-        copies.fold(Some(self.began_ms), Option::min).map(LogTime)
+        copies.fold(Some(self.began_ms), Option::min).map(WallTime)
     }
 
     /// The size of the files of all shards.

@@ -6,6 +6,8 @@ use std::path::Path;
 
 /// The size limit of a file. It has room for the most policy rules, with all their fields.
 const FILE_BYTES_MAX: u64 = 64 << 20;
+/// The most values and tables of a TOML file, and its most lines. Parsed, each takes a hundred times its text.
+const TOML_PARTS_MAX: usize = 1_000_000;
 /// How many characters of a line an error shows.
 const SHOWN_CHARS_MAX: usize = 500;
 
@@ -27,6 +29,32 @@ pub fn read_text(path: &Path) -> io::Result<String> {
         return Err(too_large());
     }
     String::from_utf8(bytes).map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "it is not valid UTF-8"))
+}
+
+/// The text of a TOML file that is small enough to parse.
+///
+/// # Errors
+/// As for [`read_text`], and if it has more than a million values or lines.
+pub fn read_toml(path: &Path) -> io::Result<String> {
+    use toml_parser::lexer::TokenKind::{
+        Atom, BasicString, Comment, LiteralString, Newline, RightSquareBracket, Whitespace,
+    };
+
+    let text = read_text(path)?;
+    let (mut values, mut lines, mut others) = (0, 0, 0);
+    for token in toml_parser::Source::new(&text).lex() {
+        match token.kind() {
+            Newline => lines += 1,
+            Atom | BasicString | LiteralString | Whitespace | Comment | RightSquareBracket => others += 1,
+            // Each sign begins a value or a table.
+            _ => values += 1,
+        }
+        if values.max(lines).max(others / 5) > TOML_PARTS_MAX {
+            let why = "it is larger than the limit of 1,000,000 values or lines";
+            return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
+        }
+    }
+    Ok(text)
 }
 
 /// A parser's error, which quotes a line of any length.

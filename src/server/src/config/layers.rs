@@ -6,7 +6,7 @@
 //! an earlier layer has set.
 
 use super::error::ConfigError;
-use super::file::{read_text, shortened};
+use super::file::{read_toml, shortened};
 use super::schema::{
     ClusterSection, Config, HttpSection, LimitsSection, LogSection, NodeSection, PeerSection, StorageSection,
     TimingSection,
@@ -65,7 +65,7 @@ pub fn load_with_warnings(layers: &Layers) -> Result<(Config, Vec<String>), Conf
 /// # Errors
 /// [`ConfigError::Read`] and [`ConfigError::Syntax`]; [`ConfigError::Fields`] for a malformed duration or size.
 pub fn read(path: &Path) -> Result<Table, ConfigError> {
-    let text = read_text(path).map_err(|error| ConfigError::Read { path: path.to_owned(), error })?;
+    let text = read_toml(path).map_err(|error| ConfigError::Read { path: path.to_owned(), error })?;
     parse(&text, path)
 }
 

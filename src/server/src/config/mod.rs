@@ -25,7 +25,7 @@ mod units;
 pub use anomaly::AnomalySection;
 pub(crate) use check::Errors;
 pub use error::{ConfigError, FieldError};
-pub use file::read_text;
+pub use file::{read_text, read_toml};
 pub(crate) use layers::beside;
 pub use layers::cluster_of;
 pub(crate) use layers::field_error;

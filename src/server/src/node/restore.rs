@@ -15,7 +15,7 @@ use crate::config::{Config, Engine};
 use anyhow::{Context as _, ensure};
 use hapax_core::regions::Losses;
 use hapax_core::split::{ShardSplit, Slice};
-use hapax_core::{LogTime, META_SHARD, shard_name};
+use hapax_core::{META_SHARD, WallTime, shard_name};
 use hapax_host::env::blocking;
 use hapax_host::stop::StopFlag;
 use hapax_raft::base::config::FJALL_REPLICAS_MAX;
@@ -39,7 +39,7 @@ pub struct Restore<'a> {
     /// An epoch that the old cluster is known to have reached.
     pub epoch: u8,
     /// Log time continues from here.
-    pub now: LogTime,
+    pub now: WallTime,
 }
 
 /// The progress of a restore. It reads the files of all shards to verify them, and again to write their records.
@@ -184,7 +184,7 @@ impl Restore<'_> {
             if let Some(lag) = lag {
                 writer.undo_lag(lag).await?;
             }
-            Ok(writer.finish(Some(now)).await?)
+            Ok(writer.finish(Some(now.as_log_time())).await?)
         }
     }
 }

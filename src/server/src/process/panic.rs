@@ -1,6 +1,8 @@
 //! Ends the process after an unrecoverable error.
 
 use super::logging;
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
 use std::time::Duration;
 
 /// How long writing the last log lines may take: the reader of stderr may be blocked.
@@ -23,12 +25,27 @@ pub(crate) fn abort_on_panic() {
     }));
 }
 
-/// Ends the process immediately: whatever is not durable is lost.
+/// Ends the process immediately: whatever is not durable is lost. After a full disk the program starts again in its place, since
+/// that is no fault of the node, and nothing may be there to restart it.
 pub(crate) fn end(why: &str) -> ! {
     abort_soon();
+    if hapax_store::records::names_full_disk(why) {
+        tracing::warn!(why, "starting again in this process, from durable state");
+        logging::flush();
+        let error = start_again();
+        tracing::error!(%error, "cannot start again");
+    }
     tracing::error!(why, "exiting immediately, to restart from durable state");
     logging::flush();
     std::process::abort()
+}
+
+/// Replaces this process by a new run of its program. Returns only if that fails.
+fn start_again() -> std::io::Error {
+    let mut args = std::env::args_os();
+    let name = args.next().unwrap_or_default();
+    std::env::current_exe()
+        .map_or_else(|error| error, |program| Command::new(program).arg0(name).args(args).exec())
 }
 
 /// Ends the process even if the last log lines cannot be written.

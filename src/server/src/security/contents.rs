@@ -25,7 +25,8 @@ impl Contents {
     pub(super) fn read(dir: &Path, regions: &[(String, [u8; 16])]) -> anyhow::Result<Self> {
         let files = Directory::new(dir).read()?;
         let path = dir.join(ACCESS_FILE);
-        let access = read_text(&path).with_context(|| format!("cannot read {}", path.display()))?;
+        let access =
+            crate::config::read_toml(&path).with_context(|| format!("cannot read {}", path.display()))?;
         let authority = |(name, cluster): &(String, [u8; 16])| {
             let file = format!("regions/{name}.crt");
             let pem = read_text(&dir.join(&file))

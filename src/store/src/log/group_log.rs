@@ -190,6 +190,21 @@ impl GroupLog {
     /// # Errors
     /// As for [`GroupLog::save_vote`].
     pub async fn purge_to(&self, position: LogPosition) -> Result<(), LogError> {
+        self.begin_purge(position).await?.await
+    }
+
+    /// The same, but returns once the purge is queued. It is durable before any later write of the log is.
+    ///
+    /// # Errors
+    /// As for [`GroupLog::save_vote`].
+    pub async fn queue_purge(&self, position: LogPosition) -> Result<(), LogError> {
+        self.begin_purge(position).await.map(drop)
+    }
+
+    async fn begin_purge(
+        &self,
+        position: LogPosition,
+    ) -> Result<impl Future<Output = Result<(), LogError>>, LogError> {
         if position.index == u64::MAX {
             return Err(LogError::OutOfOrder { expected: u64::MAX - 1, found: u64::MAX });
         }
@@ -198,7 +213,7 @@ impl GroupLog {
         let purged = self.state()?.purged.filter(|purged| position.index <= purged.index);
         let position = purged.unwrap_or(position);
         let op = Op::Purge { group: Arc::clone(&self.group), position };
-        self.run(op, 0, |mem, shared| mem.purge_to(position, &shared.segments)).await
+        self.begin(op, 0, move |mem, shared| mem.purge_to(position, &shared.segments)).await
     }
 
     /// Removes the group. Its id must never be reused.
@@ -231,6 +246,16 @@ impl GroupLog {
         body_len: usize,
         effect: impl FnOnce(&mut super::group::Mem, &Shared),
     ) -> Result<(), LogError> {
+        self.begin(op, body_len, effect).await?.await
+    }
+
+    /// The first two of these steps; returns the third.
+    async fn begin(
+        &self,
+        op: Op,
+        body_len: usize,
+        effect: impl FnOnce(&mut super::group::Mem, &Shared),
+    ) -> Result<impl Future<Output = Result<(), LogError>>, LogError> {
         let shared = self.shared();
         let bytes = record_bytes(body_len) + WRITE_HEADER_SHARE_BYTES;
         let room = shared.queue.room(bytes).await?;
@@ -241,7 +266,7 @@ impl GroupLog {
             shared.queue.push(op, Some(done), bytes, Some(room))?;
             effect(&mut mem, shared);
         }
-        durable.await.unwrap_or(Err(LogError::Stopped))
+        Ok(async { durable.await.unwrap_or(Err(LogError::Stopped)) })
     }
 
     /// The index of the oldest entry; `None` if the log is empty. A log that was never purged may start at any index.

@@ -42,6 +42,9 @@ pub enum StoreError {
     /// The configured reserve of free space is not available: snapshots are not accepted now.
     #[error("not enough disk space for a snapshot")]
     NoRoom,
+    /// The engine has stopped at a full disk, and there is room again. Only a new process can open it.
+    #[error("the disk was full during a write, and has room again")]
+    MustReopen,
     /// A received snapshot is invalid; nothing was changed.
     #[error("invalid snapshot: {0}")]
     BadSnapshot(&'static str),
@@ -61,11 +64,25 @@ impl StoreError {
         Self::Damaged { what, reason: reason.to_string().into() }
     }
 
+    /// Whether a full disk is the cause.
+    #[must_use]
+    pub fn is_of_full_disk(&self) -> bool {
+        matches!(self, Self::MustReopen | Self::Io { .. }) && names_full_disk(&self.to_string())
+    }
+
     /// Whether the records must be rebuilt.
     #[must_use]
     pub fn is_damage(&self) -> bool {
         matches!(self, Self::Damaged { .. })
     }
+}
+
+/// Whether the text of an error says that a disk is full. The engines keep only that text.
+#[must_use]
+pub fn names_full_disk(text: &str) -> bool {
+    ["No space left on device", "Disk quota exceeded", "Quota exceeded", "the disk was full"]
+        .iter()
+        .any(|it| text.contains(it))
 }
 
 impl From<CodecError> for StoreError {

@@ -63,7 +63,7 @@ mod writer;
 
 pub use config::{OnFatal, RecordConfig};
 pub use engine::{EngineConfig, EngineKind, MemoryEngine, WindowConfig, WindowStats, is_guarded};
-pub use error::StoreError;
+pub use error::{StoreError, names_full_disk};
 pub use removal::{SetAside, WholeLog};
 pub use scan::{PageSize, ScanPage};
 pub use shard::SnapshotSink;

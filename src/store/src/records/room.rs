@@ -52,6 +52,11 @@ impl Room {
         self.is_enough() || self.free_bytes >= FREE_BYTES_MIN
     }
 
+    /// Whether an engine may be opened again: with the whole reserve, or with less once it `has_waited` for that.
+    pub(super) fn takes_start(self, has_waited: bool) -> bool {
+        self.free_bytes >= FREE_BYTES_MIN && (has_waited || self.is_enough())
+    }
+
     /// Whether a batch with this many bytes of records may be written; 0 means only a position.
     pub(super) fn takes(self, record_bytes: usize) -> bool {
         self.takes_batch(BatchSize { bytes: record_bytes, ended_bytes: 0 })

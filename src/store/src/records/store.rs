@@ -26,7 +26,7 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 /// The record store of a node. Clones share it.
 #[derive(Clone, Debug)]
@@ -49,6 +49,8 @@ pub(super) struct Shared {
     pub(super) signal: Signal,
     pub(super) durable_positions: Mutex<DurablePositions>,
     pub(super) closing: AtomicBool,
+    /// The size of the engine, as the writer has last measured it.
+    pub(super) size_bytes: AtomicU64,
     /// Held while a replica is compacted.
     pub(super) compacting: Mutex<()>,
     pub(super) catalog: Catalog,
@@ -105,6 +107,7 @@ impl RecordStore {
             signal: Signal::default(),
             durable_positions: Mutex::new(durable_positions),
             closing: AtomicBool::new(false),
+            size_bytes: AtomicU64::new(0),
             compacting: Mutex::default(),
             catalog,
             lags: Lags::default(),
@@ -253,6 +256,12 @@ impl RecordStore {
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         self.shared.engine.size_bytes()
+    }
+
+    /// The same as of about a second ago. It never waits: measuring takes a lock that the engine holds while it syncs.
+    #[must_use]
+    pub fn last_size_bytes(&self) -> u64 {
+        self.shared.size_bytes.load(Ordering::Relaxed)
     }
 
     /// Removes the rows that the engine's journal still holds from the disk, once they are in tables. Blocks while it writes

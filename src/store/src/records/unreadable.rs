@@ -42,7 +42,7 @@ pub struct Unreadable {
 impl Shared {
     /// Ends the process after an error outside the writer, recorded like one of the writer's.
     pub(super) fn check_fatal<T>(&self, result: Result<T, StoreError>) -> Result<T, StoreError> {
-        if result.is_err() {
+        if result.as_ref().is_err_and(|error| !error.is_of_full_disk()) {
             self.note_failure();
         }
         self.config.fatal.check(result)

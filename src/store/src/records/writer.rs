@@ -4,7 +4,8 @@
 //! complete prefix of the applied changes; each sync covers the batches of all shards; a position is reported durable
 //! only after the sync and the update of the durable positions. While disk space is low, the writer writes only what is
 //! small and helps to free space (see `room`), and delays the rest: the log has everything, and refuses more. After any
-//! error of the engine the writer ends, waiting callers get the error, and the process must end. A shard whose merges are
+//! error of the engine the writer ends, waiting callers get the error, and the process must end. If a full disk is the cause,
+//! it first waits for room, without writing: the node still serves from memory and from the log. A shard whose merges are
 //! behind is passed over, so that it delays no other.
 //!
 //! It creates no threads or timers: the caller supplies a thread and a clock.
@@ -37,6 +38,10 @@ pub struct RecordWriter {
     unsynced_bytes: usize,
     /// Whether the disk was full at the last step.
     full: bool,
+    /// When the engine has stopped at a full disk.
+    halted_at_ms: Option<u64>,
+    /// When the size of the engine is measured again.
+    size_next_ms: u64,
     /// Whether it has a thread of its own, on which it may pause.
     rests: bool,
     sweep: Sweep,
@@ -65,6 +70,10 @@ const BATCH_PAUSE_MAX: Duration = Duration::from_millis(1);
 const SWEPT_ROW_BYTES: usize = 256;
 /// How often the writer checks the engine's merges, ms.
 const MERGE_CHECK_INTERVAL_MS: u64 = 250;
+/// How long an engine that has stopped at a full disk waits for the whole reserve, ms.
+const RESERVE_WAIT_MS: u64 = 60_000;
+/// How often the size of the engine is measured, ms.
+const SIZE_INTERVAL_MS: u64 = 1_000;
 /// The pause after a step that filled a Bloom filter, ms.
 const BLOOM_FILL_INTERVAL_MS: u64 = 1;
 
@@ -77,6 +86,8 @@ impl RecordWriter {
             unsynced_since_ms: None,
             unsynced_bytes: 0,
             full: false,
+            halted_at_ms: None,
+            size_next_ms: 0,
             rests: false,
             sweep: Sweep::default(),
             merges_next_ms: 0,
@@ -126,12 +137,37 @@ impl RecordWriter {
     /// # Errors
     /// The error that ended it. Waiting callers have been notified.
     pub fn step(&mut self, now_ms: u64) -> Result<Option<Duration>, StoreError> {
-        let stepped = self.step_all(now_ms);
-        if let Err(error) = &stepped {
+        let stepped = match self.halted_at_ms {
+            Some(at_ms) => self.wait_for_room(now_ms.saturating_sub(at_ms)),
+            None => self.step_all(now_ms),
+        };
+        let Err(error) = &stepped else { return stepped };
+
+        if self.halted_at_ms.is_none() {
+            // fjall reports only the first failed write with its cause.
+            if error.is_of_full_disk()
+                || (matches!(error, StoreError::Io { .. }) && !self.shared.room().is_there())
+            {
+                tracing::error!(%error, "the disk is full: the record store writes nothing until there is room");
+                self.halted_at_ms = Some(now_ms);
+                return Ok(Some(Duration::from_millis(IDLE_INTERVAL_MS)));
+            }
             self.shared.note_failure();
-            self.open_shards().iter().for_each(|shard| shard.fail(error));
         }
+        self.open_shards().iter().for_each(|shard| shard.fail(error));
         stepped
+    }
+
+    /// A step after the engine has stopped at a full disk. Only a running engine frees the space that the node itself takes.
+    fn wait_for_room(&self, waited_ms: u64) -> Result<Option<Duration>, StoreError> {
+        let room = self.shared.room();
+        if self.shared.closing.load(Ordering::Acquire) {
+            Ok(None)
+        } else if room.takes_start(waited_ms >= RESERVE_WAIT_MS) {
+            Err(StoreError::MustReopen)
+        } else {
+            Ok(Some(Duration::from_millis(IDLE_INTERVAL_MS)))
+        }
     }
 
     fn open_shards(&self) -> Vec<Arc<ShardRecords>> {
@@ -143,6 +179,10 @@ impl RecordWriter {
         let room = self.look_for_room();
         let shards = self.open_shards();
         self.look_at_merges(&shards, room, now_ms)?;
+        if now_ms >= self.size_next_ms {
+            self.size_next_ms = now_ms + SIZE_INTERVAL_MS;
+            self.shared.size_bytes.store(self.shared.engine.size_bytes(), Ordering::Relaxed);
+        }
         if !room.is_there() {
             return Ok((!closing).then_some(Duration::from_millis(IDLE_INTERVAL_MS)));
         }

@@ -9,7 +9,7 @@ use hapax_core::regions::verb::{Merge, Store};
 use hapax_core::regions::{
     Duty, Extension, Prefix, RegionVerb, Route, RouteSettings, RouteTable, ShardRoute, Side,
 };
-use hapax_core::{Command, LogTime, Reason, Record, Reply, StateKind, Token, Verb};
+use hapax_core::{Command, LogTime, Reason, Record, Reply, StateKind, Token, Verb, WallTime};
 use hapax_store::codec::batch::{command_bytes_max, decode_batch, encode_batch};
 use hapax_store::codec::meta::{decode_meta, encode_meta};
 use hapax_store::codec::record::{decode_record, encode_record};
@@ -24,7 +24,7 @@ fn prefix() -> Prefix {
 }
 
 fn home_duty() -> Duty {
-    Duty::Home(Extension { generation: 2, horizon: LogTime(1 << 40), ceiling: Token::from(1 << 50) })
+    Duty::Home(Extension { generation: 2, horizon: WallTime(1 << 40), ceiling: Token::from(1 << 50) })
 }
 
 /// The command that gives a shard the route. The tokens of the second side are raised.
@@ -179,7 +179,7 @@ fn a_snapshot_carries_routes_tombstones_and_conflicts() {
 fn a_standby_counts_nothing_as_in_doubt() {
     let (mut replica, now) = (filled(&in_memory()), LogTime(5_000));
     assert_eq!(replica.shard.in_doubt(now), (2, Some(LogTime(2_000))));
-    run(&mut replica, now.0, routes(2, Side::Second, Duty::Standby(LogTime::ZERO)));
+    run(&mut replica, now.0, routes(2, Side::Second, Duty::Standby(WallTime::ZERO)));
     assert_eq!(replica.shard.in_doubt(now), (0, None));
     replica.shard.doubts_by_pair(now, |pair, _, _| panic!("{pair:?} is in doubt"));
     run(&mut replica, now.0, routes(3, Side::Second, home_duty()));

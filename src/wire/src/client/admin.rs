@@ -6,7 +6,7 @@ use crate::message::message;
 use crate::position::Position;
 use bincode::{Decode, Encode};
 use hapax_core::split::Slice;
-use hapax_core::{Blob, LogTime, shard_name, tagged};
+use hapax_core::{Blob, WallTime, shard_name, tagged};
 
 /// The most bytes in one [`AdminReply::Part`].
 pub const PART_BYTES: usize = 256 << 10;
@@ -86,7 +86,7 @@ pub struct Inventory {
     /// The node.
     pub node: NodeId,
     /// Its wall clock.
-    pub now: LogTime,
+    pub now: WallTime,
     /// Its newest map, as [`crate::map::Map::to_bytes`] gives it.
     pub map: Blob,
     /// The peers that it is connected to.

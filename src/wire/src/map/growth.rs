@@ -9,7 +9,7 @@ use crate::ids::{NodeId, ReplicaId};
 use crate::version::{VERSION_OF_REGIONS, VERSION_OF_SPLITS};
 use bincode::{Decode, Encode};
 use hapax_core::split::{Attempt, Order, Place, Slice};
-use hapax_core::{Address, LogTime, META_SHARD, limits, tagged};
+use hapax_core::{Address, META_SHARD, WallTime, limits, tagged};
 
 /// What a map has once a split was ordered. The encoding is frozen.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -253,7 +253,7 @@ impl Map {
         let (number, stage) = *growth.splits.get(parent as usize)?;
         let attempt = Attempt::new(Slice::new(parent, growth.modulus).ok()?, number).ok()?;
         let child_lost_until =
-            self.row(attempt.child().shard())?.lineage.seed.map_or(LogTime::ZERO, |it| it.at);
+            self.row(attempt.child().shard())?.lineage.seed.map_or(WallTime::ZERO, |it| it.at);
         Some(MapSplit {
             order: Order { attempt, is_wanted: growth.target > growth.modulus, child_lost_until },
             stage,
@@ -349,7 +349,7 @@ impl Map {
         let first = self.row(shard).map_or(growth.incarnation, |discarded| discarded.next);
 
         // P8.
-        let at = source.lineage.seed.map_or(LogTime::ZERO, |seed| seed.at);
+        let at = source.lineage.seed.map_or(WallTime::ZERO, |seed| seed.at);
         let seed = Seed { replica: node.replica(first), from: None, epoch: source.epoch(), at };
         let row = Row {
             shard,
@@ -502,7 +502,7 @@ mod tests {
             start(&mut lost);
             let unknown = lost.rows[1].members[0].replica;
 
-            let mut map = known.recovered(node(), LogTime(5), 7).unwrap();
+            let mut map = known.recovered(node(), WallTime(5), 7).unwrap();
             map = map.with_split(target(2)).unwrap().unwrap_or(map);
             assert!(!map.was_cancelled(1, unknown));
             start(&mut map);
@@ -514,7 +514,7 @@ mod tests {
     fn a_restore_has_equal_shards_and_keeps_the_target() {
         let mut map = founded(3);
         let restore = |map: &Map, shards| {
-            map.restored_with(shards, ClusterId([2; 16]), map.nodes[0].clone(), 0, LogTime(5))
+            map.restored_with(shards, ClusterId([2; 16]), map.nodes[0].clone(), 0, WallTime(5))
         };
         assert_eq!(restore(&map, 3).unwrap().growth(), None);
         assert_eq!(restore(&map, 6).unwrap().place(4), Place::Whole(Slice::new(4, 6).unwrap()));

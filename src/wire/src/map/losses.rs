@@ -75,7 +75,7 @@ mod tests {
     use crate::ids::NodeId;
     use crate::map::{Change, ShardsUpdate, SplitChange};
     use hapax_core::regions::{Closing, Gap, Prefix};
-    use hapax_core::{Address, Key, LogTime, Operation, Tenant, Token};
+    use hapax_core::{Address, Key, Operation, Tenant, Token, WallTime};
 
     fn node() -> NodeId {
         NodeId::from_u64(1 << 16)
@@ -87,7 +87,7 @@ mod tests {
 
     /// As a release without losses recovers a shard.
     fn recover(map: &Map, shard: u32, at: u64) -> Map {
-        let seed = map.row(shard).unwrap().next_seed(node(), None, LogTime(at));
+        let seed = map.row(shard).unwrap().next_seed(node(), None, WallTime(at));
         map.with(&[Change::Recover { shard, seed }]).unwrap().unwrap()
     }
 
@@ -108,7 +108,7 @@ mod tests {
         [0, 1].map(|shard| {
             let lost = map.rows[shard].lineage.seed.map(|seed| Gap::assumed(seed.at, Token::NONE));
             let losses = map.losses().cloned().unwrap_or_default();
-            losses.over(&address, lost, LogTime::ZERO).lost.map(Gap::is_shown)
+            losses.over(&address, lost, WallTime::ZERO).lost.map(Gap::is_shown)
         })
     }
 

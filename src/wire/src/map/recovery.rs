@@ -11,7 +11,7 @@ use crate::ids::{NodeId, ReplicaId};
 use crate::version::{VERSION_OF_MAPS, VERSION_OF_SPLITS};
 use bincode::{Decode, Encode};
 use hapax_core::regions::Losses;
-use hapax_core::{LogTime, META_SHARD, Token, shard_name};
+use hapax_core::{META_SHARD, Token, WallTime, shard_name};
 
 /// Incarnations that a recovery of the meta shard skips in each row: lost versions of the map may have used them.
 pub(super) const INCARNATIONS_SKIPPED: u16 = 100;
@@ -57,7 +57,7 @@ pub struct Seed {
     /// The epoch of its tokens.
     pub epoch: u8,
     /// When it was ordered. Records from before may be missing.
-    pub at: LogTime,
+    pub at: WallTime,
 }
 
 impl Row {
@@ -69,7 +69,7 @@ impl Row {
 
     /// The seed that would recover this shard on `node`.
     #[must_use]
-    pub fn next_seed(&self, node: NodeId, from: Option<ReplicaId>, at: LogTime) -> Seed {
+    pub fn next_seed(&self, node: NodeId, from: Option<ReplicaId>, at: WallTime) -> Seed {
         Seed { replica: node.replica(self.next), from, epoch: self.epoch().saturating_add(1), at }
     }
 
@@ -153,7 +153,7 @@ impl Map {
     ///
     /// # Errors
     /// [`MapError::Rule`] if the map does not have the node, or ids or epochs are exhausted.
-    pub fn recovered(&self, node: NodeId, at: LogTime, random: u64) -> Result<Self, MapError> {
+    pub fn recovered(&self, node: NodeId, at: WallTime, random: u64) -> Result<Self, MapError> {
         let mut next = self.beginning(random);
         next.skip_children();
         for row in &mut next.rows {
@@ -177,7 +177,7 @@ impl Map {
         cluster: ClusterId,
         node: MapNode,
         epoch: u8,
-        at: LogTime,
+        at: WallTime,
     ) -> Result<Self, MapError> {
         self.restored_with(self.modulus(), cluster, node, epoch, at)
     }
@@ -192,7 +192,7 @@ impl Map {
         cluster: ClusterId,
         node: MapNode,
         epoch: u8,
-        at: LogTime,
+        at: WallTime,
     ) -> Result<Self, MapError> {
         let declared = self.losses().and_then(Losses::declared).map(|gap| gap.floor.epoch());
         let epoch = self.rows.iter().map(Row::epoch).chain(declared).fold(epoch, u8::max).saturating_add(1);
@@ -246,7 +246,7 @@ mod tests {
     use super::*;
     use crate::map::Change;
 
-    const NOW: LogTime = LogTime(1_000);
+    const NOW: WallTime = WallTime(1_000);
 
     fn node(number: u64) -> NodeId {
         NodeId::from_u64(number << 16)

@@ -17,7 +17,7 @@ pub struct Load {
     /// Whether leaders should be spread over all nodes: this node is busy, or is configured so. The node on which leaders
     /// gather also says so for its peers.
     pub wants_spread: bool,
-    /// Whether the syncs of its log are slow, or it is slow because it is reading its keys after a start.
+    /// Whether it is slow: by the syncs of its log, for lack of a processor, or because it is reading its keys after a start.
     pub has_slow_syncs: bool,
 }
 fields!(Load { wants_spread, has_slow_syncs });

@@ -8,7 +8,7 @@ use bincode::{Decode, Encode};
 use hapax_core::regions::orders::{RegionStatus, RouteChange};
 use hapax_core::regions::{Prefix, RouteTable, Run};
 use hapax_core::split::Slice;
-use hapax_core::{Address, Command, Refusal, Reply, Token, tagged};
+use hapax_core::{Address, Command, Refusal, Reply, Token, WallTime, tagged};
 use std::sync::Arc;
 
 /// A request for the leader of a shard.
@@ -47,11 +47,13 @@ pub enum Task {
     RoutesOf(String),
     /// The leader of the meta shard, for the routes that a node which has just started must not serve: `Unchecked`. From version 5.
     Unchecked,
+    /// The leader of the meta shard, for the latest time that a region's clock may show: `Time`. From version 6.
+    Time,
 }
 tagged!(Task {
     1 => Commit(Vec<Command>), 2 => Publish(Option<Arc<RouteTable>>), 3 => Pull(FeedPull), 4 => Sweep(Sweep),
     5 => Conflicts(ConflictsAsk), 6 => Region((String, RouteRequest)), 7 => Status, 8 => Change((Prefix, RouteChange)),
-    9 => SetBack(u64), 10 => RoutesOf(String), 11 => Unchecked,
+    9 => SetBack(u64), 10 => RoutesOf(String), 11 => Unchecked, 12 => Time,
 });
 
 /// The result of a [`Task`].
@@ -77,11 +79,13 @@ pub enum RoutesReply {
     Unchecked(Vec<u64>),
     /// What a shard has whose slice is not that of the founding. From version 5.
     SliceFacts((Slice, ShardFacts)),
+    /// A time. From version 6.
+    Time(WallTime),
 }
 tagged!(RoutesReply {
     1 => Replies(Vec<Reply>), 2 => Facts(ShardFacts), 3 => Batch(FeedBatch), 4 => Swept((bool, Option<Address>)),
     5 => Conflicts(Vec<Conflict>), 6 => Region(RegionReply), 7 => Status(RegionStatus), 8 => Refused(Refusal),
-    9 => Unchecked(Vec<u64>), 10 => SliceFacts((Slice, ShardFacts)),
+    9 => Unchecked(Vec<u64>), 10 => SliceFacts((Slice, ShardFacts)), 11 => Time(WallTime),
 });
 body!(RoutesReply, ROUTES_REPLY);
 

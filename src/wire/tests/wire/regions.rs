@@ -16,7 +16,7 @@ use hapax_core::regions::{
 use hapax_core::split::{Attempt, ShardSplit, Slice, SplitStep};
 use hapax_core::{
     At, Blob, Command, Fields, Fingerprint, LogTime, Nonce, OutcomeClass, Policies, Policy, PolicyTable,
-    Principal, Record, Reply, StateKind, Token, Verb, transition,
+    Principal, Record, Reply, StateKind, Token, Verb, WallTime, transition,
 };
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::{Change, Map, PackedPolicies};
@@ -100,7 +100,7 @@ fn responses() -> Vec<(&'static str, RegionReply)> {
         ("refused", RegionReply::Refused(refusal())),
         ("described", RegionReply::Described(Box::new(description()))),
         ("routes", RegionReply::Routes(Memberships { present: vec![prefix()], former: vec![Prefix::ALL] })),
-        ("voted_after_start", RegionReply::VotedAfterStart((report(), TIME))),
+        ("voted_after_start", RegionReply::VotedAfterStart((report(), TIME.as_wall_time()))),
         ("feeds", RegionReply::Feeds(vec![Cursor { slice: Slice::new(4, 6).ok(), ..cursor_with_entry() }])),
     ]
 }
@@ -117,7 +117,7 @@ fn tasks() -> Vec<(&'static str, Task)> {
     let duties = [
         Duty::Home(extension(3)),
         Duty::Candidate,
-        Duty::Standby(TIME),
+        Duty::Standby(TIME.as_wall_time()),
         Duty::Emptying,
         Duty::Retired,
         Duty::Inheriting,
@@ -212,11 +212,11 @@ fn route_request(ask: RegionAsk) -> RouteRequest {
 }
 
 fn extension(generation: u64) -> Extension {
-    Extension { generation, horizon: TIME, ceiling: token(9) }
+    Extension { generation, horizon: TIME.as_wall_time(), ceiling: token(9) }
 }
 
 fn gap() -> Gap {
-    Gap::assumed(TIME, token(7))
+    Gap::assumed(TIME.as_wall_time(), token(7))
 }
 
 fn table(duties: &[Duty]) -> Arc<RouteTable> {
@@ -237,7 +237,7 @@ fn table(duties: &[Duty]) -> Arc<RouteTable> {
 
 fn table_of_format_4() -> Arc<RouteTable> {
     let mut table = RouteTable::clone(&table(&[Duty::Candidate]));
-    (table.routes[0].format, table.routes[0].set_back_at) = (4, Some(TIME));
+    (table.routes[0].format, table.routes[0].set_back_at) = (4, Some(TIME.as_wall_time()));
     table.routes[0].is_unconfirmed = true;
     Arc::new(table)
 }
@@ -248,7 +248,7 @@ fn past() -> Past {
     for memory_ms in [1_000, 5_000] {
         let mut table = policies(Policy::default(), Policy { memory_ms, ..Policy::default() });
         table.rules[0].operation = Some("pay".into());
-        past.remembered.replace(&Memories::of(&Policies::new(&table).unwrap()), TIME);
+        past.remembered.replace(&Memories::of(&Policies::new(&table).unwrap()), TIME.as_wall_time());
     }
     past.shared = SharedTenants::founded([("us".to_owned(), Prefix::ALL)]);
     past.shared.answer("us", vec![prefix()]);
@@ -269,7 +269,7 @@ fn report() -> Report {
     let vote = Vote { promised: 3, accepted: [extension(3), extension(2)], is_enrolled: true };
     Report {
         vote,
-        time: TIME,
+        time: TIME.as_wall_time(),
         is_home: false,
         shards: 4,
         drained: 2,
@@ -281,7 +281,7 @@ fn report() -> Report {
 
 fn cursor() -> Cursor {
     let scan = Some(Scan { after: Some(address()), position: token(6) });
-    Cursor { seeded: LogTime(11), index: 900, skip: 12, position: token(5), scan, entry: None, slice: None }
+    Cursor { seeded: WallTime(11), index: 900, skip: 12, position: token(5), scan, entry: None, slice: None }
 }
 
 fn pull() -> Pull {

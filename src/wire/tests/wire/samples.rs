@@ -16,7 +16,7 @@ use hapax_core::view::{Page, Row, ViewDetail};
 use hapax_core::{
     Address, Ask, Blob, ErrorCode, FieldDigest, Fields, Fingerprint, Key, Label, LeaderHint, LogTime,
     Metadata, Money, Nonce, Omitted, Operation, Outcome, OutcomeClass, Payload, Principal, Reason, Refusal,
-    Reply, Request, StateKind, Tenant, Token, Trace, View, Witness,
+    Reply, Request, StateKind, Tenant, Token, Trace, View, WallTime, Witness,
 };
 use hapax_wire::client::admin::{AdminAnswer, AdminAsk, AdminReply, AdminRequest, Inventory, StoredReplica};
 use hapax_wire::client::{
@@ -324,10 +324,10 @@ fn inventory() -> AdminReply {
         leads: false,
         voters: vec![vec![replica]],
     }];
-    let map = map().recovered(node, LogTime(1_000), 7).unwrap().to_bytes().unwrap().into();
+    let map = map().recovered(node, WallTime(1_000), 7).unwrap().to_bytes().unwrap().into();
     AdminReply::Inventory(Inventory {
         node,
-        now: LogTime(2_000),
+        now: WallTime(2_000),
         map,
         connected: vec![NodeId::from_u64(2 << 16)],
         replicas,

@@ -4,7 +4,7 @@ use super::site::Site;
 use crate::host;
 use crate::machine::Machine;
 use anyhow::{Context as _, Result};
-use hapax_core::LogTime;
+use hapax_core::WallTime;
 use hapax_core::split::Slice;
 use hapax_raft::backup::export::Export;
 use hapax_raft::node::Node;
@@ -97,7 +97,7 @@ pub async fn restore_and_run(
 ) -> turmoil::Result {
     if let Some(Taken { dir, manifest, map }) = backup {
         let (world, _) = machine.begin();
-        let now = LogTime(world.env.clock.wall_ms());
+        let now = WallTime(world.env.clock.wall_ms());
         let restore =
             Restore { backup: &Backup::at(dir.path()), manifest: &manifest, map: &map, epoch: 0, now };
         Box::pin(restore.run(&config, &world, Unseen)).await.context("the restore fails")?;

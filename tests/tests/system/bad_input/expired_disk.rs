@@ -1,9 +1,9 @@
 //! A disk full of results that have expired: the space comes back although nobody calls, also after a restart.
 
-use super::full_disk::Small;
 use super::{claim, complete};
 use anyhow::{Context as _, Result, ensure};
 use hapax_client::{ClaimReply, Client, ErrorCode, address};
+use hapax_tests::bad_machines::disks::Small;
 use hapax_tests::{Spec, TestCluster, note, program, until};
 use std::time::{Duration, Instant};
 

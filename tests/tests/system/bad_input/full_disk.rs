@@ -4,10 +4,9 @@
 use super::{charge, claim, keep, kept};
 use anyhow::{Result, ensure};
 use hapax_client::{Client, ErrorCode};
+use hapax_tests::bad_machines::disks::{Small, fill};
 use hapax_tests::{Spec, TestCluster, program, until};
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 const RECORDS: usize = 40;
@@ -51,40 +50,6 @@ async fn below_its_reserve_a_node_refuses_writes_and_still_reads() -> Result<()>
     }
     keep(&client, "refused").await?;
     cluster.finish()
-}
-
-/// A file system of its own, gone with this.
-pub(super) struct Small(pub(super) PathBuf);
-
-impl Small {
-    /// None where this process may not mount.
-    pub(super) fn mount(at: &Path, mib: u32) -> Result<Option<Self>> {
-        fs::create_dir_all(at)?;
-        let image = at.with_extension("img");
-        fs::File::create(&image)?.set_len(u64::from(mib) << 20)?;
-        let succeeds = |command: &mut Command| command.output().is_ok_and(|output| output.status.success());
-        let is_mounted =
-            succeeds(Command::new("mkfs.ext4").args(["-q", "-m", "0", "-N", "4096"]).arg(&image))
-                && succeeds(Command::new("mount").args(["-o", "loop"]).arg(&image).arg(at));
-        Ok(is_mounted.then(|| Self(at.to_owned())))
-    }
-}
-
-impl Drop for Small {
-    fn drop(&mut self) {
-        let _still_used = Command::new("umount").arg("-l").arg(&self.0).output();
-    }
-}
-
-/// Takes all that is left.
-fn fill(file: &Path) -> Result<()> {
-    use std::io::Write as _;
-    let mut out = fs::File::create(file)?;
-    let block = vec![0; 1 << 20];
-    for step in [block.len(), 65_536, 4096] {
-        while out.write_all(&block[..step]).is_ok() {}
-    }
-    Ok(())
 }
 
 mod slow {

@@ -31,6 +31,15 @@ async fn every_command_names_the_limit_of_its_file() -> Result<()> {
         ensure!(ran.status != 0 && ran.stderr.contains(part), "{line}: {:.500}", ran.stderr);
     }
 
+    // Parsed, it would take 5 GB.
+    std::fs::write(&path, format!("a = [{}]", "1,".repeat(30_000_000)))?;
+    for line in ["server --config", "gateway --config", "policy diff"] {
+        let mut capped = tokio::process::Command::new("sh");
+        capped.args(["-c", &format!("ulimit -d 1000000; exec \"$0\" {line} \"$1\""), program!()]).arg(&path);
+        let refusal = String::from_utf8(capped.env("HAPAX_CLUSTER", cluster.seeds()).output().await?.stderr)?;
+        ensure!(refusal.contains("limit of 1,000,000 values"), "{line}: {refusal:.500}");
+    }
+
     File::create(&path)?.set_len(17 << 20)?;
     let ran = cluster.command().run(&["audit", "show", &path.to_string_lossy()]).await?;
     ensure!(ran.status == 1 && ran.stderr.contains("longer than 16 MiB"), "{:.500}", ran.stderr);

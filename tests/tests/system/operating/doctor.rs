@@ -62,6 +62,18 @@ async fn a_silent_node_a_shared_zone_and_an_old_backup_are_named() -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn no_certificate_is_made_that_its_node_would_refuse() -> Result<()> {
+    let old = TestCluster::prepare(program!(), Spec::nodes(1).secure())?;
+    let new = TestCluster::prepare(program!(), Spec::nodes(1))?;
+    let (config, ca, out) = (new.config_file(0), old.certificates()?.of("ca"), new.path("out"));
+    let line =
+        ["cert", "node", "node-1", "--config", text(&config)?, "--ca", text(&ca)?, "--out", text(&out)?];
+    new.command().fails(&line, "needs a new authority").await?;
+    ensure!(!out.exists());
+    old.finish().and(new.finish())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_node_is_alive_before_it_is_ready_and_its_certificate_is_watched() -> Result<()> {
     for spec in [Spec::nodes(1), Spec::nodes(1).secure()] {
         let cluster = TestCluster::prepare(program!(), spec)?;

@@ -145,7 +145,7 @@ fn runbook(kind: AlarmKind) -> &'static str {
     match kind {
         AlarmKind::InDoubt => text!("claim-in-doubt"),
         AlarmKind::SlowNode => text!("disk-slow"),
-        AlarmKind::TimeHeld => text!("log-time-held"),
+        AlarmKind::TimeHeld | AlarmKind::TimeAhead => text!("log-time-held"),
         AlarmKind::Refused
         | AlarmKind::Failed
         | AlarmKind::Rejected

@@ -92,8 +92,12 @@ impl Findings {
         let condition = match &self.state {
             _ if !is_known => return (None, reasons),
             _ if leaderless > 0 => Condition::Down,
-            // A node may know more: this command can reach nodes that cannot reach each other.
-            Ok(state) if state.condition == Condition::Down || reasons.is_empty() => {
+            // A node may know more, but not that a shard lacks the leader that has just answered this command.
+            Ok(state) if state.condition == Condition::Down => {
+                reasons.push("the nodes cannot all connect to each other".to_owned());
+                Condition::Degraded
+            }
+            Ok(state) if reasons.is_empty() => {
                 reasons.clone_from(&state.reasons);
                 state.condition
             }

@@ -246,14 +246,19 @@ fn without_a_report_of_the_cluster_its_figures_are_unknown() {
     assert!(unwrapped(&sheet(&found)).starts_with("unknown: all shards have a leader, but"));
     assert!(found.is_healthy(), "the exit status stays");
 
-    let reasons = vec!["b is silent".to_owned()];
     found.state = Ok(ClusterState {
         condition: Condition::Down,
-        reasons: reasons.clone(),
+        reasons: vec!["b is silent".to_owned()],
         in_doubt: 0,
         ..state("acme")
     });
-    assert_eq!((found.condition(), found.is_healthy()), ((Some(Condition::Down), reasons), true));
+    let (condition, reasons) = found.condition();
+    assert_eq!(
+        (condition, found.is_healthy()),
+        (Some(Condition::Degraded), true),
+        "the shard's leader has answered"
+    );
+    assert!(reasons.iter().any(|it| it.contains("cannot all connect")), "{reasons:?}");
 }
 
 #[test]

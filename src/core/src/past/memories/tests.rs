@@ -19,8 +19,8 @@ fn days(default_days: u64, rules: &[(&str, Option<&str>, u64)]) -> Memories {
     Memories::of(&policies(default_days, rules))
 }
 
-fn day(number: u64) -> LogTime {
-    LogTime(number * DAY)
+fn day(number: u64) -> WallTime {
+    WallTime(number * DAY)
 }
 
 /// The day from which a request of the day `sent` may be forgotten.
@@ -30,7 +30,7 @@ fn forgotten(remembered: &Remembered, tenant: &str, operation: &str, sent: u64) 
         &Operation::new(operation).unwrap(),
         &Key::new("k").unwrap(),
     );
-    remembered.earlier.forgotten_at(&address, day(sent)).map(|at| at.0 / DAY)
+    remembered.earlier.forgotten_at(&address, day(sent).as_log_time()).map(|at| at.0 / DAY)
 }
 
 fn after(changes: &[(u64, &Memories)]) -> Remembered {

@@ -11,7 +11,8 @@ use hapax_core::regions::{
     ShardRoutes, Side,
 };
 use hapax_core::{
-    Address, Batch, Command, LogTime, ReadAt, Record, Reply, ShardState, State, Token, apply_entry, read_verb,
+    Address, Batch, Command, LogTime, ReadAt, Record, Reply, ShardState, State, Token, Verb, WallTime,
+    apply_entry, read_verb,
 };
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -85,7 +86,7 @@ impl Region {
         let replica = Replica { state, routes: ShardRoutes::default(), records: Map::default() };
         let (prefix, regions) = (Prefix::new("acme").unwrap(), ["eu".to_owned(), "us".to_owned()]);
         let route = Route { id: ROUTE_ID, prefix, regions, witness: None, settings };
-        let duty = Duty::Standby(LogTime::ZERO);
+        let duty = Duty::Standby(WallTime::ZERO);
         Self {
             replicas: [replica.clone(), replica],
             now: LogTime::ZERO,
@@ -108,8 +109,24 @@ impl Region {
         }
     }
 
-    /// Applies one command as an entry of its own.
+    /// Serves one command as a leader does: past its horizon, only to save an outcome.
     pub(super) fn apply(&mut self, command: Command) -> Reply {
+        let table = self.replicas[0].routes.table.as_ref();
+        match (table.map(|it| it.admission(&command.address, self.now.as_wall_time())), &command.verb) {
+            (_, Verb::Region(_)) => self.commit(command),
+            (Some(Admission::OnlyComplete(refusal)), Verb::Complete(_)) => match self.commit(command) {
+                saved @ (Reply::Completed(_) | Reply::AlreadyCompleted) => saved,
+                _ => Reply::Error(refusal),
+            },
+            (Some(Admission::OnlyComplete(refusal)), _) if !hapax_core::protect::is_note(&command) => {
+                Reply::Error(refusal)
+            }
+            _ => self.commit(command),
+        }
+    }
+
+    /// Applies one command as an entry of its own.
+    fn commit(&mut self, command: Command) -> Reply {
         let command = Command { format: FORMAT, ..command };
         let (read, before) = (self.read(&command), self.retained(&command.address));
         let batch = Batch { time: self.now, commands: vec![command] };
@@ -128,7 +145,8 @@ impl Region {
     /// What a leader would answer without the log.
     fn read(&self, command: &Command) -> Option<Reply> {
         let Replica { routes, records, .. } = &self.replicas[0];
-        let is_served = routes.table.as_ref()?.admission(&command.address, self.now) == Admission::All;
+        let is_served =
+            routes.table.as_ref()?.admission(&command.address, self.now.as_wall_time()) == Admission::All;
         let (found, at) = (records.0.get(&command.address), ReadAt { applied: self.now, stamp: self.now });
         let is_read = is_served && !routes.table.as_ref()?.must_apply(command) && self.route.format == FORMAT;
         read_verb(found.map(Arc::as_ref), command, at).filter(|_| is_read)
@@ -159,7 +177,7 @@ impl Region {
     /// Starts on a copy of its disks, and serves under the gap of that start.
     pub(super) fn start_on(&mut self, copy: Self) {
         *self = Self { now: self.now, floor: copy.extension.ceiling, ..copy };
-        self.route.gap = Some(Extension { horizon: self.now, ..self.extension }.gap(0));
+        self.route.gap = Some(Extension { horizon: self.now.as_wall_time(), ..self.extension }.gap(0));
         self.route.is_unconfirmed = true;
         self.extension.ceiling = Extension::ceiling_above(self.floor);
         self.serve();
@@ -168,7 +186,7 @@ impl Region {
     /// Seals its generation if this one is higher.
     pub(super) fn observe(&mut self, generation: u64) {
         if generation > self.route.generation {
-            (self.route.generation, self.route.duty) = (generation, Duty::Standby(LogTime::ZERO));
+            (self.route.generation, self.route.duty) = (generation, Duty::Standby(WallTime::ZERO));
             self.publish();
         }
     }
@@ -299,9 +317,9 @@ impl Pair {
     /// The horizon of the home passes now, and the standby serves from the end. The old home does not learn of it.
     pub(super) fn fail_over(&mut self) {
         let (old, new) = (self.home, self.home.other());
-        self[old].extension.horizon = self[old].now;
+        self[old].extension.horizon = self[old].now.as_wall_time();
         self[old].serve();
-        self.wait(self.gap_of(old).end.left_at(self[new].now));
+        self.wait(self.gap_of(old).end.left_at(self[new].now.as_wall_time()));
         self.begin(new, self[old].route.generation + 1);
     }
 
@@ -342,7 +360,7 @@ impl Pair {
         let region = &mut self[side];
         region.floor = region.floor.max(gap.floor);
         let ceiling = Extension::ceiling_above(region.next_token().max(region.floor));
-        region.extension = Extension { generation, horizon: FAR, ceiling };
+        region.extension = Extension { generation, horizon: FAR.as_wall_time(), ceiling };
         (region.route.generation, region.route.gap) = (generation, (!is_drained).then_some(gap));
         region.serve();
     }

@@ -12,7 +12,7 @@ use hapax_core::regions::{Extension, Gap, KnownGaps, Prefix, RegionVerb, RouteSe
 use hapax_core::request::{Ask, ClaimAsk};
 use hapax_core::{
     Command, ErrorCode, LogTime, Metadata, Outcome, OutcomeClass, Policies, Policy, PolicyTable, Prepared,
-    Principal, ReadRights, Refusal, Reply, Request, Revision, Token, limits, prepare_request,
+    Principal, ReadRights, Refusal, Reply, Request, Revision, Token, WallTime, limits, prepare_request,
 };
 
 fn pair() -> Pair {
@@ -32,7 +32,7 @@ fn grant_new(region: &mut Region) -> Token {
 #[test]
 fn a_home_that_has_lost_records_writes_no_doubt_that_could_replace_the_result_in_the_standby() {
     let mut pair = pair();
-    let lost = Gap::assumed(LogTime(1_000), Token::from(1));
+    let lost = Gap::assumed(WallTime(1_000), Token::from(1));
     let dated = |lost| {
         claim_with(1, |claim| {
             claim.first_sent = Some(LogTime(1));
@@ -116,7 +116,7 @@ fn a_gap_that_turns_out_to_be_lasting_keeps_the_doubts_of_its_time() {
         pair.seal();
         pair.ship(EU);
         pair.close_gap();
-        let lasting_gaps = vec![(Prefix::new("acme").unwrap(), Gap::assumed(LogTime(500), Token::from(1)))];
+        let lasting_gaps = vec![(Prefix::new("acme").unwrap(), Gap::assumed(WallTime(500), Token::from(1)))];
         let table = RouteTable { lasting_gaps, ..pair[US].table() };
         pair[US].set_routes(table);
         pair[US].clear();
@@ -127,7 +127,7 @@ fn a_gap_that_turns_out_to_be_lasting_keeps_the_doubts_of_its_time() {
 #[test]
 fn a_gap_outlasts_its_route_for_retention_and_memory() {
     let mut region = Region::new(US, RouteSettings::default(), 0);
-    let gap = Gap::assumed(LogTime(1_000), Token::of_grant(1, 0, 0).unwrap());
+    let gap = Gap::assumed(WallTime(1_000), Token::of_grant(1, 0, 0).unwrap());
     let lasting_gaps = vec![(Prefix::new("acme").unwrap(), gap)];
     region.set_routes(RouteTable { version: 1, floor: gap.floor, lasting_gaps, ..RouteTable::default() });
     let at = |now: u64, command: Command| {
@@ -162,7 +162,7 @@ fn after_another_home_the_wall_clock_tells_what_may_be_forgotten() {
             (claim.first_sent, claim.forgotten_at) = (Some(LogTime(10_000)), forgotten_at.map(LogTime));
         });
         let Verb::Claim(claim) = &command.verb else { panic!("{command:?}") };
-        [wall - 1, wall].map(|wall| table.may_have_forgotten(&command.address, claim, LogTime(wall)))
+        [wall - 1, wall].map(|wall| table.may_have_forgotten(&command.address, claim, WallTime(wall)))
     };
     let (end, skew_ms) = (10_000 + RETENTION + MEMORY, RouteSettings::default().max_skew_ms);
     assert_eq!(forgets(&first, None, end + skew_ms), [false; 2], "a first home has all records");
@@ -274,7 +274,7 @@ fn a_claim_carries_the_on_gap_of_its_policy() {
 #[test]
 fn a_voter_accepts_nothing_below_its_promise_and_forgets_no_extension() {
     let extension =
-        |generation, n: u64| Extension { generation, horizon: LogTime(n), ceiling: Token::from(n) };
+        |generation, n: u64| Extension { generation, horizon: WallTime(n), ceiling: Token::from(n) };
     let mut vote = Vote::default();
     vote.accept(extension(1, 20));
     vote.accept(extension(1, 10));

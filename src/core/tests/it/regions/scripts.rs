@@ -25,7 +25,7 @@ use crate::world::{address_of, command};
 use goldenscript::{ArgumentConsumer, Context, Runner};
 use hapax_core::regions::{Duty, RegionVerb, RouteSettings, Run, SettleSeen, Side, date_view};
 use hapax_core::seen_doubt::{IfUnchanged, SeenDoubt};
-use hapax_core::{Address, Command, LogTime, Record, Reply, Token, Verb, ViewLevel};
+use hapax_core::{Address, Command, LogTime, Record, Reply, Token, Verb, ViewLevel, WallTime};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
@@ -99,12 +99,12 @@ impl Regions {
                 return Ok(String::new());
             }
             "find_out" => {
-                region.route.set_back_at = Some(region.now);
+                region.route.set_back_at = Some(region.now.as_wall_time());
                 self.pair[side.other()].cursor = Token::NONE;
                 return Ok(String::new());
             }
             "horizon" => {
-                region.extension.horizon = LogTime(duration(args.next_pos().ok_or("when?")?)?);
+                region.extension.horizon = WallTime(duration(args.next_pos().ok_or("when?")?)?);
                 region.serve();
                 return Ok(String::new());
             }

@@ -5,7 +5,7 @@ use hapax_core::regions::ShardRoutes;
 use hapax_core::split::{
     self, Attempt, Child, Next, Order, Page, Parent, Place, ShardSplit, Slice, Source, SplitVerb,
 };
-use hapax_core::{Address, Batch, LogTime, Record, Reply, ShardState, StateKind, apply_entry};
+use hapax_core::{Address, Batch, LogTime, Record, Reply, ShardState, StateKind, WallTime, apply_entry};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::ops::RangeInclusive;
@@ -125,7 +125,7 @@ impl Family {
             now: parent.state.time,
             parent,
             child,
-            order: Order { attempt, is_wanted: true, child_lost_until: LogTime::ZERO },
+            order: Order { attempt, is_wanted: true, child_lost_until: WallTime::ZERO },
             attempts,
         }
     }
@@ -159,7 +159,7 @@ impl Family {
     /// The same for the child.
     pub(super) fn recover_child(&mut self, survivor: &Group) {
         let state = ShardState { epoch: self.child.state.epoch + 1, ..survivor.state };
-        self.order.child_lost_until = self.now;
+        self.order.child_lost_until = self.now.as_wall_time();
         let split = Place::Child(self.order.attempt).recover(&survivor.split);
         self.child = Group { state, split, log: BTreeMap::new(), ..survivor.clone() };
     }

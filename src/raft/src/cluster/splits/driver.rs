@@ -9,7 +9,7 @@ use super::{child, conditions, records};
 use crate::cluster::map_edit::edit_with;
 use crate::router::Router;
 use crate::shard::replica::{Replica, split_step};
-use hapax_core::LogTime;
+use hapax_core::WallTime;
 use hapax_core::split::{Attempt, Child, Next, Order, Scan, SplitStep, SplitVerb, WaitsFor};
 use hapax_wire::map::{Map, MapSplit, Row, SplitChange, SplitStage};
 use hapax_wire::peer::SplitReply;
@@ -166,7 +166,7 @@ impl Driver {
     }
 
     /// Whether the map names the group that has last answered, and this time as that of its seed.
-    fn is_child_as_in_map(&self, seeded: LogTime) -> bool {
+    fn is_child_as_in_map(&self, seeded: WallTime) -> bool {
         let map = self.router.context().map.now();
         let seed = map.row(self.attempt.child().shard()).and_then(|row| row.lineage.seed);
         seed.zip(self.child.as_ref())

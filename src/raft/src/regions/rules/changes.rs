@@ -10,7 +10,7 @@ use super::plan::assumed_extension;
 use super::votes::check_room;
 use crate::regions::refusals::{invalid, unavailable};
 use hapax_core::regions::{Extension, Route, Side};
-use hapax_core::{LogTime, Refusal};
+use hapax_core::{Refusal, WallTime};
 use hapax_wire::region::Report;
 
 /// A handover starts only with less lag, ms.
@@ -192,7 +192,7 @@ pub(crate) fn check_handover(standby: &Report, home: &Report) -> Result<(), Refu
     }
 }
 
-pub(super) fn take_over(entry: &mut Entry, home_generation: u64, now: LogTime) {
+pub(super) fn take_over(entry: &mut Entry, home_generation: u64, now: WallTime) {
     let Ok(side) = side_that_may_stand(entry) else { return };
     if entry.phase == Phase::Standby && entry.vote.promised == home_generation {
         entry.vote.is_enrolled = true;
@@ -239,7 +239,7 @@ pub(crate) fn check_failover(
     Ok(())
 }
 
-pub(super) fn fail_over(entry: &mut Entry, has_second_vote: bool, now: LogTime) {
+pub(super) fn fail_over(entry: &mut Entry, has_second_vote: bool, now: WallTime) {
     let Ok(side) = side_that_may_stand(entry) else { return };
     let can_go_on = has_second_vote || entry.is_forced;
     let is_under_way = can_go_on && (matches!(entry.phase, Phase::Home(_)) || entry.is_failing_over());

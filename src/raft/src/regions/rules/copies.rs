@@ -4,10 +4,10 @@ use super::entry::{Entry, Phase};
 use super::known::Known;
 use super::ledger::Ledger;
 use hapax_core::regions::{Extension, Gap};
-use hapax_core::{LogTime, Token};
+use hapax_core::{Token, WallTime};
 use hapax_wire::peer::routes::Chore;
 
-pub(super) fn end_sweep(entry: &mut Entry, chore: Chore, stood: u64, now: LogTime) {
+pub(super) fn end_sweep(entry: &mut Entry, chore: Chore, stood: u64, now: WallTime) {
     // Records may have come in between.
     if entry.chore() != Some(chore) || entry.stood != stood {
         return;
@@ -27,7 +27,7 @@ pub(super) fn end_sweep(entry: &mut Entry, chore: Chore, stood: u64, now: LogTim
 
 /// Rule 17: a source shard was recovered or restored at `seeded`. What it had not shipped by then may be lost for ever, although
 /// its feed will end with a seal.
-pub(super) fn note_loss(ledger: &mut Ledger, id: u64, seeded: LogTime, position: Token, known: &Known) {
+pub(super) fn note_loss(ledger: &mut Ledger, id: u64, seeded: WallTime, position: Token, known: &Known) {
     let Some(entry) = ledger.entry(id) else { return };
     let theirs = entry.theirs();
 

@@ -8,7 +8,7 @@
 use super::entry::WantedFeeds;
 use super::known::FeedProgress;
 use bincode::{Decode, Encode};
-use hapax_core::LogTime;
+use hapax_core::WallTime;
 use hapax_core::split::Slice;
 use hapax_wire::region::{Cursor, FeedEnd};
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ fn cover(feeds: &BTreeMap<u32, Feed>, founded: u32) -> bool {
 pub(crate) struct Feed {
     pub(crate) cursor: Cursor,
     pub(crate) sealed: u64,
-    reached: LogTime,
+    reached: WallTime,
 }
 
 /// The cursors at one moment, with the seal that all of them are past.
@@ -114,7 +114,7 @@ impl FeedCursors {
     }
 
     /// Notes that all records of a batch, which was asked for at `asked_at`, have committed.
-    pub(crate) fn commit(&mut self, shard: u32, next: Cursor, end: Option<FeedEnd>, asked_at: LogTime) {
+    pub(crate) fn commit(&mut self, shard: u32, next: Cursor, end: Option<FeedEnd>, asked_at: WallTime) {
         let Some(feed) = self.committed.get_mut(&shard) else { return };
         feed.cursor = Cursor { slice: feed.cursor.slice, ..next };
         if let Some(end) = end {

@@ -9,7 +9,7 @@ use bincode::enc::Encoder;
 use bincode::error::{DecodeError, EncodeError};
 use bincode::{Decode, Encode};
 use hapax_core::regions::{Duty, Extension, Gap, Route, ShardRoute, Side, Vote};
-use hapax_core::{LogTime, Token};
+use hapax_core::{Token, WallTime};
 use hapax_wire::peer::routes::Chore;
 
 /// One route.
@@ -21,7 +21,7 @@ pub(crate) struct Entry {
     pub(super) vote: Vote,
     pub(super) phase: Phase,
     /// When it promised its generation.
-    pub(super) promised_at: LogTime,
+    pub(super) promised_at: WallTime,
     /// The highest generation of its own that it has stood for.
     pub(super) stood: u64,
     /// The highest generation of this region that the other one has drained.
@@ -45,7 +45,7 @@ pub(super) struct Added {
     /// The newest command format that both data regions support, if that is not the first with routes.
     pub(super) format: Option<u8>,
     /// When this region found that its disks were set back to a copy.
-    pub(super) set_back_at: Option<LogTime>,
+    pub(super) set_back_at: Option<WallTime>,
     /// Whether the route has replaced one of which this region was the former standby. It never serves those tenants by itself.
     pub(super) was_retired: bool,
     /// In the witness: the checksum of the policies that came with the last extension.
@@ -101,11 +101,11 @@ pub(super) struct Copied {
     /// Rises whenever the feeds must begin again.
     pub(super) number: u64,
     /// When they last did.
-    pub(super) began: LogTime,
+    pub(super) began: WallTime,
     /// It has every change of this generation and the earlier ones.
     pub(super) drained: u64,
     /// It has everything that was acknowledged before this time; zero until the first copy is whole.
-    pub(super) reached: LogTime,
+    pub(super) reached: WallTime,
     /// It may hold records whose removal it has missed.
     pub(super) must_empty: bool,
     /// It may lack records with changes of its own. It must not serve then: a new record's vector would pass for newer than theirs.
@@ -253,7 +253,7 @@ impl Entry {
     }
 
     /// A route in its first generation.
-    pub(super) fn new(route: Route, side: Option<Side>, first: Extension, now: LogTime) -> Self {
+    pub(super) fn new(route: Route, side: Option<Side>, first: Extension, now: WallTime) -> Self {
         let (mut vote, is_first) = (Vote::default(), side == Some(Side::First));
         vote.accept(first);
         Self {
@@ -277,7 +277,7 @@ impl Entry {
     }
 
     /// Sees a generation. Rule 8: one that is new ends this region's own.
-    pub(super) fn observe(&mut self, generation: u64, now: LogTime) {
+    pub(super) fn observe(&mut self, generation: u64, now: WallTime) {
         if self.vote.promise(generation) {
             self.promised_at = now;
             self.step_down();
@@ -292,7 +292,7 @@ impl Entry {
     }
 
     /// Promises itself a new generation.
-    pub(super) fn stand(&mut self, side: Side, cause: Cause, now: LogTime) {
+    pub(super) fn stand(&mut self, side: Side, cause: Cause, now: WallTime) {
         self.stood = side.generation_after(self.vote.promised);
         self.vote.promise(self.stood);
         (self.phase, self.promised_at) = (Phase::Candidate { cause, has_promise: false }, now);
@@ -336,12 +336,12 @@ impl Entry {
     }
 
     /// Whether it is home with a horizon after this time. The other region has not served since it became home, until then.
-    pub(super) fn holds_at(&self, time: LogTime) -> bool {
+    pub(super) fn holds_at(&self, time: WallTime) -> bool {
         matches!(self.phase, Phase::Home(held) if time < held.horizon)
     }
 
     /// Rule 28: the start that goes with its votes. The witness asks no one, so it can never confirm its own.
-    pub(crate) fn reported_start(&self) -> Option<LogTime> {
+    pub(crate) fn reported_start(&self) -> Option<WallTime> {
         if self.side.is_some() { self.added.start.map(|start| start.at) } else { self.added.restarts.own }
     }
 
@@ -352,7 +352,7 @@ impl Entry {
     }
 
     /// Rules 26 and 28: its region has started, perhaps on a copy of its disks.
-    pub(super) fn note_start(&mut self, now: LogTime) {
+    pub(super) fn note_start(&mut self, now: WallTime) {
         self.added.restarts.own = Some(now);
         if self.side.is_none() {
             return;
@@ -366,7 +366,7 @@ impl Entry {
     }
 
     /// Rule 26: the gap without which no shard may serve, while a table from before the start can still have its horizon ahead.
-    pub(super) fn required_gap(&self, now: LogTime) -> Option<Gap> {
+    pub(super) fn required_gap(&self, now: WallTime) -> Option<Gap> {
         let gap = self.added.start?.gap;
         let settings = self.route.settings;
         (!gap.end.after(settings.horizon_ms + settings.max_skew_ms).has_passed_at(now)).then_some(gap)
@@ -400,14 +400,14 @@ impl Entry {
 
     /// Has its feeds begin again. A home keeps its copy: it takes all records again, and merges them. What is drained stays so,
     /// and a last home can thus take the route back after any time.
-    pub(super) fn restart_copy(&mut self, now: LogTime) {
+    pub(super) fn restart_copy(&mut self, now: WallTime) {
         let must_empty = !matches!(self.phase, Phase::Home(_) | Phase::Adding);
-        let (number, reached) = (self.copy.number + 1, LogTime::ZERO);
+        let (number, reached) = (self.copy.number + 1, WallTime::ZERO);
         self.copy = Copied { number, began: now, reached, must_empty, ..self.copy };
     }
 
     /// The same, when records are gone or about to go. Only a home serves on.
-    pub(super) fn lose_records(&mut self, now: LogTime) {
+    pub(super) fn lose_records(&mut self, now: WallTime) {
         self.restart_copy(now);
         if self.copy.must_empty {
             (self.copy.drained, self.copy.is_partial) = (0, true);
@@ -421,7 +421,7 @@ impl Entry {
 
     /// Rule 20: another member knows of this region what it does not know itself, or none can rule that out any more. It has
     /// lost its votes, and its feeds begin again, as after a restore.
-    pub(super) fn set_back(&mut self, now: LogTime) {
+    pub(super) fn set_back(&mut self, now: WallTime) {
         if self.added.set_back_at.is_none() && self.phase.is_voting() {
             self.added.set_back_at = Some(now);
             self.lose_votes(now);
@@ -434,7 +434,7 @@ impl Entry {
     }
 
     /// Rule 21: the other data region serves the tenants without the route. This one stops, and keeps its records.
-    pub(super) fn be_left_behind(&mut self, now: LogTime) {
+    pub(super) fn be_left_behind(&mut self, now: WallTime) {
         if !self.has_lost_votes && self.phase.is_voting() {
             self.lose_votes(now);
         }
@@ -450,7 +450,7 @@ impl Entry {
         self.side == Some(self.vote.last_home())
     }
 
-    pub(super) fn lose_votes(&mut self, now: LogTime) {
+    pub(super) fn lose_votes(&mut self, now: WallTime) {
         if self.phase == Phase::Adding {
             self.phase = Phase::Standby;
         }
@@ -462,14 +462,14 @@ impl Entry {
 
     pub(super) fn in_shards(&self) -> Option<ShardRoute> {
         let max_stale_ms = self.route.settings.max_stale_ms;
-        let replays = self.has_shipped() && self.copy.reached > LogTime::ZERO && max_stale_ms > 0;
+        let replays = self.has_shipped() && self.copy.reached > WallTime::ZERO && max_stale_ms > 0;
         let duty = match self.phase {
             Phase::Standby if self.side.is_none() => Duty::Witness,
             Phase::Adding => return None,
             Phase::Home(extension) => Duty::Home(extension),
             Phase::Candidate { .. } => Duty::Candidate,
             Phase::Standby if replays => Duty::Standby(self.copy.reached.after(max_stale_ms)),
-            Phase::Standby => Duty::Standby(LogTime::ZERO),
+            Phase::Standby => Duty::Standby(WallTime::ZERO),
             Phase::Emptying => Duty::Emptying,
             Phase::Retired { .. } => Duty::Retired,
             Phase::Inheriting(_) => Duty::Inheriting,

@@ -2,7 +2,7 @@
 
 use super::votes::Sender;
 use hapax_core::regions::{Extension, Route, RouteTable, Side};
-use hapax_core::{LogTime, Token};
+use hapax_core::{Token, WallTime};
 use hapax_wire::peer::routes::Chore;
 use hapax_wire::region::{Ballot, Join};
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug)]
 pub(crate) enum Event {
     /// A coordinator has read the ledger. `origin` is a new random one, in case votes were lost.
-    Started { origin: u64, meta_seeded: LogTime },
+    Started { origin: u64, meta_seeded: WallTime },
     /// Time has passed, or more is known.
     Tick,
     /// A data shard has this table.
@@ -54,5 +54,5 @@ pub(crate) enum Event {
     /// All shards have done a chore. `stood` is what the entry had when they began.
     Swept { id: u64, chore: Chore, stood: u64 },
     /// A feed shows that its source shard was recovered or restored at this time, and has come to this position.
-    SourceSeeded { id: u64, at: LogTime, position: Token },
+    SourceSeeded { id: u64, at: WallTime, position: Token },
 }

@@ -6,7 +6,7 @@
 
 use hapax_core::regions::Duty;
 use hapax_core::split::{Slice, Split};
-use hapax_core::{Address, LogTime, Token};
+use hapax_core::{Address, Token, WallTime};
 use hapax_wire::region::{Cursor, Scan};
 
 /// How a pull is answered.
@@ -28,7 +28,7 @@ pub(crate) fn fork(
     cursor: &Cursor,
     own: Slice,
     split: Option<&Split>,
-    seeded: LogTime,
+    seeded: WallTime,
 ) -> Fork {
     let is_same_log = cursor.seeded == seeded;
     let unplaced = |slice, position, scan| Cursor {

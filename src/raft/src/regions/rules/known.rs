@@ -2,7 +2,7 @@
 
 use super::entry::{Entry, Phase};
 use hapax_core::regions::{Duty, Extension, Gap, RouteTable, losses};
-use hapax_core::{LogTime, Token};
+use hapax_core::{Token, WallTime};
 use hapax_wire::region::Report;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Known {
     /// Its wall clock.
-    pub(crate) now: LogTime,
+    pub(crate) now: WallTime,
     /// Whether it has run long enough for a home that started at the same time to have been heard.
     pub(crate) has_listened: bool,
     /// The newest command format that all its nodes support.
@@ -18,7 +18,7 @@ pub(crate) struct Known {
     /// The highest next token of its shards.
     pub(crate) next_token: Token,
     /// When a data shard was last recovered or restored.
-    pub(crate) data_seeded: LogTime,
+    pub(crate) data_seeded: WallTime,
     /// The longest time for which a policy remembers a success, ms.
     pub(crate) memory_ms: u64,
     /// The routes that all its shards have.
@@ -39,7 +39,7 @@ pub(crate) struct KnownRoute {
     /// Whether this region's policies protect less than those of the other data region, or may.
     pub(crate) is_weaker: bool,
     /// When this coordinator began, if its node has started since the route was last checked.
-    pub(crate) unchecked_since: Option<LogTime>,
+    pub(crate) unchecked_since: Option<WallTime>,
 }
 
 /// A voter's reply to a ballot.
@@ -47,9 +47,9 @@ pub(crate) struct KnownRoute {
 pub(crate) struct LastReport {
     pub(crate) report: Report,
     /// The voter's last start, unless that is confirmed.
-    pub(crate) started_at: Option<LogTime>,
+    pub(crate) started_at: Option<WallTime>,
     /// When it arrived.
-    pub(crate) at: LogTime,
+    pub(crate) at: WallTime,
 }
 
 /// The least that all feeds of a route have committed.
@@ -60,7 +60,7 @@ pub(crate) struct FeedProgress {
     /// They have every change of this generation and the earlier ones.
     pub(crate) sealed: u64,
     /// They have everything that was acknowledged before this time.
-    pub(super) reached: LogTime,
+    pub(super) reached: WallTime,
 }
 
 impl Known {
@@ -150,7 +150,7 @@ impl KnownRoute {
     }
 
     /// Whether the other data region has come to the end of each log after this time.
-    fn has_pulled_since(&self, time: LogTime) -> bool {
+    fn has_pulled_since(&self, time: WallTime) -> bool {
         self.peer.is_some_and(|it| it.report.lag_ms.is_some_and(|lag_ms| time.after(lag_ms) < it.at))
     }
 
@@ -159,16 +159,16 @@ impl KnownRoute {
     }
 
     /// The time before which this region has everything; zero without a whole copy.
-    pub(super) fn reached(&self, entry: &Entry) -> LogTime {
+    pub(super) fn reached(&self, entry: &Entry) -> WallTime {
         let fed = self.fed.filter(|fed| fed.copy == entry.copy.number);
-        entry.copy.reached.max(fed.map_or(LogTime::ZERO, |fed| fed.reached))
+        entry.copy.reached.max(fed.map_or(WallTime::ZERO, |fed| fed.reached))
     }
 
     /// How far this region's copy is behind, ms; `None` until the ledger says that it is whole, since only then could it
     /// take over after a restart.
-    pub(crate) fn lag_ms(&self, entry: &Entry, now: LogTime) -> Option<u64> {
+    pub(crate) fn lag_ms(&self, entry: &Entry, now: WallTime) -> Option<u64> {
         let reached = self.reached(entry);
-        (reached > LogTime::ZERO && !entry.copy.is_partial).then(|| now.left_at(reached))
+        (reached > WallTime::ZERO && !entry.copy.is_partial).then(|| now.left_at(reached))
     }
 
     /// The checksum of the other data region's policies, as it or the witness has heard it last.
@@ -183,7 +183,7 @@ impl KnownRoute {
     }
 
     /// What this region tells the other members, given the number of its shards and the checksum of its policies.
-    pub(crate) fn report(&self, entry: &Entry, now: LogTime, shards: u32, policies: u32) -> Report {
+    pub(crate) fn report(&self, entry: &Entry, now: WallTime, shards: u32, policies: u32) -> Report {
         let passed_on =
             entry.added.home_policies.map(|it| (entry.vote.of(entry.vote.last_home()).generation, it));
         let (drained, policies) = passed_on.unwrap_or((entry.copy.drained, policies));

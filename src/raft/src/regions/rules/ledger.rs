@@ -5,7 +5,7 @@
 use super::entry::{Entry, Phase};
 use bincode::{Decode, Encode};
 use hapax_core::regions::{Duty, Extension, Gap, Prefix, RouteTable};
-use hapax_core::{LogTime, Token};
+use hapax_core::{Token, WallTime};
 
 /// All routes of a region.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -15,9 +15,9 @@ pub(crate) struct Ledger {
     /// Rises with each change.
     pub(super) version: u64,
     /// When the meta shard was last recovered or restored, as far as this ledger has seen.
-    pub(super) meta_seeded: LogTime,
+    pub(super) meta_seeded: WallTime,
     /// The same for the data shards.
-    pub(super) data_seeded: LogTime,
+    pub(super) data_seeded: WallTime,
     /// No token of a data shard is below this one.
     pub(super) floor: Token,
     /// The floor that a route is about to need. All ceilings stay above it.
@@ -29,7 +29,7 @@ pub(crate) struct Ledger {
 
 impl Ledger {
     /// That of a meta shard which has stored none.
-    pub(crate) fn empty(origin: u64, meta_seeded: LogTime) -> Self {
+    pub(crate) fn empty(origin: u64, meta_seeded: WallTime) -> Self {
         Self { origin, version: 1, meta_seeded, ..Self::default() }
     }
 
@@ -108,7 +108,7 @@ impl Ledger {
     }
 
     /// Rule 4: a meta shard that was recovered or restored may have lost votes, and takes no further part in any.
-    pub(super) fn start(&mut self, origin: u64, meta_seeded: LogTime, now: LogTime) {
+    pub(super) fn start(&mut self, origin: u64, meta_seeded: WallTime, now: WallTime) {
         if std::mem::replace(&mut self.meta_seeded, meta_seeded) != meta_seeded {
             self.origin = origin;
             for entry in &mut self.entries {
@@ -132,7 +132,7 @@ impl Ledger {
     }
 
     /// Rule 18: takes in what a shard has from a ledger that was lost, and moves past its version.
-    pub(super) fn adopt(&mut self, table: &RouteTable, now: LogTime) {
+    pub(super) fn adopt(&mut self, table: &RouteTable, now: WallTime) {
         if !self.must_adopt(table) {
             return;
         }
@@ -166,7 +166,7 @@ impl Ledger {
                 }
                 entry.vote.learn(Extension {
                     generation: found.generation,
-                    horizon: LogTime::ZERO,
+                    horizon: WallTime::ZERO,
                     ceiling: found.ceiling,
                 });
             }

@@ -15,7 +15,7 @@ use super::ledger::Ledger;
 use super::quorum::Quorum;
 use super::start::Withheld;
 use hapax_core::regions::{Extension, Gap, Side};
-use hapax_core::{LogTime, Token};
+use hapax_core::{Token, WallTime};
 use hapax_wire::region::Report;
 
 /// The oldest report on which a region deposes another, ms.
@@ -145,7 +145,7 @@ impl Turn<'_> {
 
         let Some(fed) = self.route.fed.filter(|fed| fed.copy == entry.copy.number) else { return };
         entry.copy.drained = entry.copy.drained.max(fed.sealed);
-        entry.copy.is_partial &= fed.reached == LogTime::ZERO;
+        entry.copy.is_partial &= fed.reached == WallTime::ZERO;
         // Not with each batch: every change of the ledger is an entry in the log.
         if fed.reached >= entry.copy.reached.after(entry.route.settings.extension_interval_ms()) {
             entry.copy.reached = fed.reached;
@@ -332,7 +332,7 @@ impl Turn<'_> {
             return Some(Cause::Vacancy);
         }
         let reached = self.route.reached(entry);
-        let is_close = reached > LogTime::ZERO && reached.after(settings.max_auto_lag_ms) >= theirs.horizon;
+        let is_close = reached > WallTime::ZERO && reached.after(settings.max_auto_lag_ms) >= theirs.horizon;
         (witness.is_some() && settings.max_auto_lag_ms > 0 && is_close).then_some(Cause::Automatic)
     }
 

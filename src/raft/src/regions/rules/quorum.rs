@@ -6,7 +6,7 @@
 use super::entry::{Cause, Entry, Phase};
 use super::known::{Known, KnownRoute, LastReport};
 use bincode::{Decode, Encode};
-use hapax_core::LogTime;
+use hapax_core::WallTime;
 use hapax_core::regions::{Extension, Gap, Side};
 
 /// How long the other data region is given to confirm its start, ms.
@@ -16,11 +16,11 @@ const CONFIRMATION_MAX_MS: u64 = 3_000;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Restarts {
     /// The last start of this member. A data region keeps it until it knows how far the other one had come.
-    pub(super) own: Option<LogTime>,
+    pub(super) own: Option<WallTime>,
     /// The last start of the witness that is known to hide nothing, or whose gap was opened.
-    witness: Option<LogTime>,
+    witness: Option<WallTime>,
     /// The end of the assumed gap, until the other data region has voted and sent all that it wrote before.
-    pub(super) assumed_end: Option<LogTime>,
+    pub(super) assumed_end: Option<WallTime>,
 }
 
 /// The votes for the generation of a data region.
@@ -104,7 +104,7 @@ impl Quorum<'_> {
     }
 
     /// The end of what the other data region may have written with the witness's votes, if its start is unconfirmed.
-    fn end_by_peer(&self, entry: &Entry) -> Option<LogTime> {
+    fn end_by_peer(&self, entry: &Entry) -> Option<WallTime> {
         let peer = self.route.peer.filter(|_| entry.route.witness.is_some())?;
         let started_at = peer.started_at?;
         let last = started_at.max(peer.report.vote.of(self.side.other()).horizon);
@@ -116,7 +116,7 @@ impl Quorum<'_> {
     }
 
     /// The end of the extensions that the witness may have forgotten, or has accepted since it forgot its promise.
-    fn end_by_witness(&self, entry: &Entry) -> Option<LogTime> {
+    fn end_by_witness(&self, entry: &Entry) -> Option<WallTime> {
         let witness = self.route.witness?;
         let start = witness.started_at.filter(|at| Some(*at) != entry.added.restarts.witness);
         let forgotten = start.and_then(|at| end_of_forgotten(entry, at));
@@ -126,7 +126,7 @@ impl Quorum<'_> {
         forgotten.max(is_news.then(|| last.gap(entry.route.settings.max_skew_ms).end))
     }
 
-    fn assume(&self, entry: &mut Entry, end: LogTime) {
+    fn assume(&self, entry: &mut Entry, end: WallTime) {
         let reported = self.route.witness.map(|it| it.report.vote.of(self.side.other()));
         if let Some(last) = reported.filter(|it| it.gap(entry.route.settings.max_skew_ms).end <= end) {
             entry.vote.learn(last);
@@ -140,7 +140,7 @@ impl Quorum<'_> {
 }
 
 /// The end of the last extension that a voter can have accepted before this start, unless a later one is known.
-fn end_of_forgotten(entry: &Entry, started_at: LogTime) -> Option<LogTime> {
+fn end_of_forgotten(entry: &Entry, started_at: WallTime) -> Option<WallTime> {
     let settings = entry.route.settings;
     let horizon = started_at.after(settings.max_skew_ms + settings.horizon_ms);
     (horizon > entry.theirs().horizon).then(|| horizon.after(settings.max_skew_ms))

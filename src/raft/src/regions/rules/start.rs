@@ -4,14 +4,14 @@
 //! was requested before its start as a gap.
 
 use bincode::{Decode, Encode};
-use hapax_core::LogTime;
+use hapax_core::WallTime;
 use hapax_core::regions::{Extension, Gap, Side, Vote};
 
 /// An unconfirmed start. The encoding is frozen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Start {
     /// When its first coordinator began.
-    pub(super) at: LogTime,
+    pub(super) at: WallTime,
     /// What a copy would lack.
     pub(super) gap: Gap,
     /// Whether the region has opened that gap, or that of an earlier unconfirmed start, to serve without a member.
@@ -26,7 +26,7 @@ pub(super) struct Withheld {
     /// The one before them.
     pub(super) limit: Extension,
     /// The horizon of the first.
-    pub(super) first_horizon: LogTime,
+    pub(super) first_horizon: WallTime,
 }
 
 impl Withheld {

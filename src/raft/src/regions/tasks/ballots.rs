@@ -96,6 +96,7 @@ pub(super) async fn vote(coordinator: &Coordinator, entry: &Entry, voter: &str) 
             let skew_ms = report.time.left_at(at).max(at.left_at(report.time.after(took_ms)));
             (member.heard, member.skew_ms, member.error) =
                 (Some(LastReport { report: *report, started_at, at }), Some(skew_ms), None);
+            member.asked = Some(began);
             coordinator.wake.notify_one();
         }
         Err(refusal) => {

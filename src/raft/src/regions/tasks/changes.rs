@@ -273,6 +273,14 @@ pub(super) async fn take_over(coordinator: &Coordinator, id: u64, within: Durati
         let report =
             ballots::vote(coordinator, &entry, home).await.map_err(|it| Refusal { definite: true, ..it })?;
         rules::check_handover(&coordinator.report(&entry), &report)?;
+        let ahead_ms = coordinator.time_of_horizons().left_at(coordinator.region.now());
+        if ahead_ms >= entry.route().settings.horizon_ms / 2 {
+            return Err(invalid(format!(
+                "the log time of the new home is {} s ahead of its clock, so it could not serve: correct the clocks of all \
+                 regions, and upgrade all its nodes",
+                ahead_ms / 1000
+            )));
+        }
         if !coordinator.wait_until_published(VOTE_TIMEOUT).await {
             return Err(unavailable("not all shards of the new home have a leader"));
         }

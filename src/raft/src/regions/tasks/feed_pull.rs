@@ -13,7 +13,7 @@ use crate::regions::rules::{Entry, Event, Feed, FeedCursors, Ledger, SavedCursor
 use futures_util::future::{join, join_all, select_all};
 use hapax_core::regions::verb::Merge;
 use hapax_core::regions::{RegionVerb, Route};
-use hapax_core::{Address, Command, LogTime, Record, Refusal, Reply};
+use hapax_core::{Address, Command, Record, Refusal, Reply, WallTime};
 use hapax_wire::region::{Cursor, FeedBatch, Pull, RegionAsk, RegionReply, RouteRequest};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -81,7 +81,7 @@ struct Feeds<'a> {
 }
 
 /// A batch, and when it was asked for.
-type Pulled = (FeedBatch, LogTime);
+type Pulled = (FeedBatch, WallTime);
 
 /// Why a feed does not go on.
 enum Break {

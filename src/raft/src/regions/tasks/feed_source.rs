@@ -15,7 +15,8 @@ use crate::shard::replica::Replica;
 use hapax_core::regions::{Losses, RegionVerb, ShardRoute, Side};
 use hapax_core::split::{self, ShardSplit, Slice};
 use hapax_core::{
-    Address, Batch, Command, ErrorCode, Lag, LogTime, META_SHARD, Record, Refusal, Token, Verb, protect,
+    Address, Batch, Command, ErrorCode, Lag, LogTime, META_SHARD, Record, Refusal, Token, Verb, WallTime,
+    protect,
 };
 use hapax_store::address_map::AddressSet;
 use hapax_store::codec::batch::decode_batch;
@@ -187,7 +188,7 @@ struct Source {
     meta: AppliedMeta,
     lag: Lag,
     route: ShardRoute,
-    seeded: LogTime,
+    seeded: WallTime,
     /// The addresses that the feed is for.
     asked: Slice,
     /// Whether the other region has refused this batch, until a record of it is merged here.

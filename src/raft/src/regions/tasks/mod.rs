@@ -12,4 +12,5 @@ pub(super) mod removed;
 pub(super) mod start_check;
 pub(super) mod status;
 pub(super) mod sweeps;
+pub(super) mod time_check;
 pub(super) mod voter;

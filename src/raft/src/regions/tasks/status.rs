@@ -40,7 +40,7 @@ fn of_route(coordinator: &Coordinator, entry: &Entry) -> RouteStatus {
     let reports = known.witness.iter().flat_map(|heard| heard.report.vote.accepted);
     reports.for_each(|extension| vote.learn(extension));
     let is_recent =
-        |at: hapax_core::LogTime| at.after(MISSED_VOTES_MAX * route.settings.extension_interval_ms()) > now;
+        |at: hapax_core::WallTime| at.after(MISSED_VOTES_MAX * route.settings.extension_interval_ms()) > now;
     let (role, home) = match (entry.side(), entry.phase()) {
         (None, _) => (RouteRole::Witness, vote.last_home()),
         (Some(side), Phase::Adding) => (RouteRole::Adding, side),
@@ -78,7 +78,9 @@ fn of_route(coordinator: &Coordinator, entry: &Entry) -> RouteStatus {
         witness: route.witness.clone(),
         settings: route.settings,
         generation: entry.vote().promised,
-        is_serving: role == RouteRole::Home && now < horizon && known.unchecked_since.is_none(),
+        is_serving: role == RouteRole::Home
+            && coordinator.time_of_horizons() < horizon
+            && known.unchecked_since.is_none(),
         horizon_left_ms: horizon.left_at(now),
         lag_ms,
         gap_end_ms: entry.gap().filter(|_| role == RouteRole::Home).map(|gap| gap.end.0),

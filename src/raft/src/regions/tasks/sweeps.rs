@@ -105,7 +105,8 @@ pub(in crate::regions) async fn sweep_page(
         Chore::ClearImported(version) if region.context().map.now().version >= version => {
             let table = meta.routes.table.as_deref();
             let is_imported = |(address, record): &(Address, Arc<Record>)| {
-                let is_home = table.is_none_or(|table| table.admission(address, meta.time) == Admission::All);
+                let is_home =
+                    table.is_none_or(|table| table.admission(address, region.now()) == Admission::All);
                 let known = replica.state().known_gaps(address);
                 let may_lack = known.is_some_and(|it| it.may_lack(table, address));
                 record.is_only_suspect() && is_home && !may_lack

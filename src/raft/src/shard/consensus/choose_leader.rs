@@ -4,7 +4,7 @@
 //! - The leaders of a small cluster **gather** on one node. Their entries then share that node's syncs and frames, which is most
 //!   of what an entry costs. They spread while any node is busy or is configured so. Only the gathering node judges that:
 //!   nodes that see different peers would pass leaderships back and forth.
-//! - A replica on a node with slow syncs does not lead while another one is faster. A node reports the same after its
+//! - A replica on a slow node does not lead while another one is faster. A node reports the same after its
 //!   start, until its Bloom filters are complete.
 //!
 //! Contract: pure. Nodes with the same map and the same reports choose the same replica, so leadership comes to rest.
@@ -44,8 +44,11 @@ pub fn choose(
     let load = |replica: &ReplicaId| loads.get(&replica.node()).copied();
     let can_lead = |replica: &&ReplicaId| load(replica).is_some();
     let has_slow_syncs = |replica: &&ReplicaId| load(replica).flatten().is_some_and(|it| it.has_slow_syncs);
-    // Where all are slow, none is worse than another.
+    // Where all are slow, none is worse than another, and a hand-over costs most.
     let are_all_slow = voters.iter().chain([&leader]).filter(can_lead).all(|it| has_slow_syncs(&it));
+    if are_all_slow && voters.contains(&leader) {
+        return leader;
+    }
     let is_fit = |replica: &&ReplicaId| can_lead(replica) && (are_all_slow || !has_slow_syncs(replica));
     // A node of an earlier version reports no load, and would hand back what it is given.
     let mut reporting = voters.iter().filter(|it| load(it).flatten().is_some());
@@ -93,7 +96,7 @@ mod tests {
         assert_eq!(chosen(0, &[(0, SLOW), (1, CALM), (2, CALM)]), 1);
         assert_eq!(chosen(1, &[(0, BUSY), (1, SLOW), (2, CALM)]), 2);
         assert_eq!(chosen(0, &[(0, BUSY), (1, SLOW), (2, CALM)]), 0, "no reason to move");
-        assert_eq!(chosen(1, &[(0, SLOW), (1, SLOW), (2, SLOW)]), 0);
+        assert_eq!(chosen(1, &[(0, SLOW), (1, SLOW), (2, SLOW)]), 1);
         assert_eq!(chosen(0, &[(0, SLOW), (1, SLOW)]), 0);
         assert_eq!(chosen(1, &[(1, SLOW), (2, OLD)]), 1, "the old node would hand it back");
     }

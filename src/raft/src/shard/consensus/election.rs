@@ -4,6 +4,8 @@
 //! waits out the leader's lease, which is the longest timeout, and then a random timeout; both are set here so that
 //! their sum is what was configured. During the lease no replica votes for another. A short lease can therefore cost a
 //! stalled leader its leadership, but nothing more: no read relies on it.
+//!
+//! A slow node waits longer: see [`super::election_gate`].
 
 use crate::base::config::Timing;
 use openraft::Config;

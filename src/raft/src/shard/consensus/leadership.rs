@@ -83,14 +83,15 @@ impl Leadership {
     /// Confirms that no later leader was elected before this call.
     ///
     /// # Errors
-    /// [`Unconfirmed`], after half a second at the latest.
+    /// [`Unconfirmed`], after half a second at the latest, unless this node is slow.
     pub async fn confirm(&self, term: u64) -> Result<(), Unconfirmed> {
         let began = Instant::now();
         let me = self.shard.replica.as_u64();
         if !self.follows(me, term) {
             return Err(Unconfirmed::Replaced);
         }
-        timeout(ROUND_TIMEOUT, self.ask_voters(me, term)).await.unwrap_or(Err(Unconfirmed::NoQuorum))?;
+        let within = ROUND_TIMEOUT + self.shard.elections.pace().slack();
+        timeout(within, self.ask_voters(me, term)).await.unwrap_or(Err(Unconfirmed::NoQuorum))?;
         let mut last = self.last.lock();
         *last = (*last).max(Some((term, began)));
         Ok(())

@@ -1,8 +1,8 @@
 //! A group's part of the shared log, as openraft's log storage.
 //!
 //! Appends return once they are queued; openraft learns of the fsync through its callback. Votes and truncations go
-//! through the same queue, in order, and return when they are durable. The committed position is only a hint and is
-//! never fsynced: state is restored from the record store.
+//! through the same queue, in order, and return when they are durable. The group sends and answers no heartbeat
+//! meanwhile, so a purge is only queued. The committed position is only a hint and is never fsynced: state is restored from the record store.
 
 use crate::base::codec::{self, from_stored, to_stored};
 use crate::base::types::{Entry, Payload, Proposal, RaftLogId, Types, Vote, log_id, position};
@@ -261,7 +261,11 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        self.log.save_vote(codec::encode_vote(vote)).await.map_err(to_io)
+        let (elections, began) = (&self.shard.elections, Instant::now());
+        elections.begin_vote(vote.leader_id.term, vote.committed);
+        let saved = self.log.save_vote(codec::encode_vote(vote)).await;
+        elections.end_vote(began, Instant::now());
+        saved.map_err(to_io)
     }
 
     async fn save_committed(&mut self, committed: Option<RaftLogId>) -> Result<(), io::Error> {
@@ -297,6 +301,6 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn purge(&mut self, log_id: RaftLogId) -> Result<(), io::Error> {
-        self.log.purge_to(position(&log_id)).await.map_err(to_io)
+        self.log.queue_purge(position(&log_id)).await.map_err(to_io)
     }
 }

@@ -3,9 +3,10 @@
 //! Appends are pipelined (`pipeline.rs`). Heartbeats use a client of their own, whose messages share frames with those
 //! of other groups. Snapshots use their own connection.
 
-use crate::base::types::{Types, Vote};
+use crate::base::types::{Types, Vote, log_id, position};
 use crate::shard::consensus::convert::{ballot, to_log_id, to_position, vote, wire_entry};
 use crate::shard::consensus::dispute::{DISPUTED, Dispute};
+use crate::shard::consensus::election_gate::ElectionGate;
 use crate::shard::consensus::pipeline::{Transport, pipeline};
 use crate::shard::consensus::retained_log::RetainedLog;
 use crate::shard::consensus::snapshot::SnapshotData;
@@ -15,6 +16,7 @@ use crate::transport::link_error::LinkError;
 use crate::transport::links::Links;
 use futures_util::{Stream, StreamExt as _, stream};
 use hapax_host::stop::StopFlag;
+use hapax_store::log::LogPosition;
 use hapax_wire::ids::ReplicaId;
 use hapax_wire::peer::{
     Append, AppendOutcome, Beat, PeerBody, Transfer, TransferReply, Vote as WireVote, VoteReply,
@@ -28,43 +30,49 @@ use openraft::raft::{
     VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory};
+use parking_lot::Mutex;
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::oneshot;
+use tokio::sync::oneshot::{self, error::TryRecvError};
 use tokio::time::{Instant, timeout_at};
+
+/// How many heartbeats after their time may still be answered.
+const LATE_BEATS_MAX: usize = 32;
 
 /// Creates the clients of one group.
 #[derive(Clone)]
 pub struct NetworkFactory {
-    shard: u32,
-    me: ReplicaId,
-    links: Arc<Links>,
-    timing: crate::base::config::Timing,
-    damaged: StopFlag,
-    retained_log: Arc<RetainedLog>,
-    dispute: Arc<Dispute>,
+    /// Its shard.
+    pub shard: u32,
+    /// This node's replica of it.
+    pub me: ReplicaId,
+    /// The links to the peers.
+    pub links: Arc<Links>,
+    /// The timeouts.
+    pub timing: crate::base::config::Timing,
+    /// Raised when a snapshot cannot be read here: every further one would fail at the same row, and its follower would stay behind.
+    pub damaged: StopFlag,
+    /// Keeps the log that followers need after their snapshots.
+    pub retained_log: Arc<RetainedLog>,
+    /// No snapshot is sent while it is open.
+    pub dispute: Arc<Dispute>,
+    /// No pre-vote is sent while it is closed.
+    pub elections: Arc<ElectionGate>,
+    /// The last entry that this replica has applied.
+    pub last_applied: Arc<Mutex<Option<LogPosition>>>,
 }
 
 impl NetworkFactory {
-    /// For the group of `shard`, in which this node has the replica `me`. `damaged` is raised when a snapshot cannot be
-    /// read here: every further one would fail at the same row, and its follower would stay behind. `retained_log` keeps the
-    /// log that followers need after their snapshots. No snapshot is sent while `dispute` is open.
-    #[must_use]
-    pub fn new(
-        shard: u32,
-        me: ReplicaId,
-        links: Arc<Links>,
-        timing: crate::base::config::Timing,
-        damaged: StopFlag,
-        retained_log: Arc<RetainedLog>,
-        dispute: Arc<Dispute>,
-    ) -> Self {
-        Self { shard, me, links, timing, damaged, retained_log, dispute }
-    }
-
     fn client(&self, target: u64, heartbeat: bool) -> Network {
         let snapshot_reply = ReplyTimeout::new(&self.timing);
-        Network { group: self.clone(), target: ReplicaId::from_u64(target), heartbeat, snapshot_reply }
+        Network {
+            group: self.clone(),
+            target: ReplicaId::from_u64(target),
+            heartbeat,
+            late_beats: Mutex::default(),
+            snapshot_reply,
+        }
     }
 }
 
@@ -86,6 +94,8 @@ pub struct Network {
     group: NetworkFactory,
     target: ReplicaId,
     heartbeat: bool,
+    /// The heartbeats that were not answered in time, the oldest first.
+    late_beats: Mutex<VecDeque<BeatReply>>,
     /// openraft keeps one client for all attempts at a snapshot, so this grows until one succeeds.
     snapshot_reply: ReplyTimeout,
 }
@@ -100,7 +110,35 @@ impl Network {
     /// The timeout of a request. openraft sends no heartbeat while one is open, so that ends when the next is due.
     fn rpc(&self) -> Duration {
         let timing = &self.group.timing;
-        Duration::from_millis(if self.heartbeat { timing.heartbeat_ms } else { timing.rpc_ms })
+        if self.heartbeat {
+            Duration::from_millis(timing.heartbeat_ms)
+        } else {
+            Duration::from_millis(timing.rpc_ms) + self.group.elections.pace().slack_with_sync()
+        }
+    }
+
+    /// Keeps a heartbeat whose time is over, and returns the newest answer to such a one. A follower that always answers late is
+    /// slow, but follows.
+    fn take_late_answer(&self, unanswered: Option<BeatReply>) -> Option<AppendOutcome> {
+        let (mut late, mut newest) = (self.late_beats.lock(), None);
+        late.extend(unanswered);
+        late.retain_mut(|reply| match reply.try_recv() {
+            // Any other answer is about the position that was sent then.
+            Ok(Ok(outcome @ (AppendOutcome::Success(_) | AppendOutcome::HigherBallot(_)))) => {
+                newest = Some(outcome);
+                false
+            }
+            other => matches!(other, Err(TryRecvError::Empty)),
+        });
+        if late.len() > LATE_BEATS_MAX {
+            late.pop_front();
+        }
+        newest
+    }
+
+    /// The entry up to which a follower may apply. One that was ahead of its leader would show what that leader's reads do not yet.
+    fn committed(&self, request: &AppendEntriesRequest<Types>) -> Option<LogPosition> {
+        request.leader_commit.as_ref().map(position).min(*self.group.last_applied.lock())
     }
 
     fn error(&self, error: &LinkError, action: openraft::RPCTypes) -> RPCError<Types> {
@@ -168,8 +206,11 @@ pub(super) struct Sent {
     deadline: Instant,
 }
 
+type BeatReply = oneshot::Receiver<Result<AppendOutcome, LinkError>>;
+
 enum Reply {
-    Beat(oneshot::Receiver<Result<AppendOutcome, LinkError>>),
+    /// `None` once it is late.
+    Beat(Option<BeatReply>),
     Append(oneshot::Receiver<Result<PeerBody, LinkError>>),
 }
 
@@ -180,11 +221,11 @@ impl Transport for Network {
     fn send(&self, request: &AppendEntriesRequest<Types>) -> Result<Sent, RPCError<Types>> {
         let link = self.link()?;
         let prev = request.prev_log_id.as_ref().map(to_position);
-        let committed = request.leader_commit.as_ref().map(to_position);
+        let committed = self.committed(request).map(log_id).as_ref().map(to_position);
         let (shard, from, to) = (self.group.shard, self.group.me.as_u64(), self.target.as_u64());
         let ballot = ballot(&request.vote);
         let reply = if self.heartbeat && request.entries.is_empty() {
-            link.beat(Beat { shard, from, to, ballot, prev, committed }).map(Reply::Beat)
+            link.beat(Beat { shard, from, to, ballot, prev, committed }).map(|reply| Reply::Beat(Some(reply)))
         } else {
             let entries: Vec<_> = request.entries.iter().map(wire_entry).collect();
             let size = 128 + entries.iter().map(hapax_wire::peer::Entry::size_bytes).sum::<usize>();
@@ -197,7 +238,8 @@ impl Transport for Network {
     async fn outcome(&self, sent: &mut Sent) -> Result<AppendOutcome, RPCError<Types>> {
         let reply = async {
             match &mut sent.reply {
-                Reply::Beat(reply) => reply.await.unwrap_or(Err(LinkError::Broken)),
+                Reply::Beat(None) => Err(LinkError::Timeout),
+                Reply::Beat(Some(reply)) => reply.await.unwrap_or(Err(LinkError::Broken)),
                 Reply::Append(reply) => match reply.await {
                     Ok(Ok(PeerBody::AppendReply(reply))) => Ok(reply.outcome),
                     Ok(Ok(PeerBody::Refused(refused))) => Err(LinkError::Refused(refused.refusal.text)),
@@ -207,7 +249,14 @@ impl Transport for Network {
                 },
             }
         };
-        let result = timeout_at(sent.deadline, reply).await.unwrap_or(Err(LinkError::Timeout));
+        let result = match (timeout_at(sent.deadline, reply).await, &mut sent.reply) {
+            (Ok(result), _) => {
+                self.late_beats.lock().clear();
+                result
+            }
+            (Err(_), Reply::Beat(reply)) => self.take_late_answer(reply.take()).ok_or(LinkError::Timeout),
+            (Err(_), Reply::Append(_)) => Err(LinkError::Timeout),
+        };
         match result {
             Ok(AppendOutcome::Gone) => Err(no_such_replica()),
             Ok(outcome) => Ok(outcome),
@@ -255,6 +304,11 @@ impl RaftNetworkV2<Types> for Network {
         rpc: VoteRequest<Types>,
         _option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+        if !self.group.elections.is_open(Instant::now()) {
+            return Err(RPCError::Unreachable(Unreachable::from_string(
+                "it is too early for another election",
+            )));
+        }
         self.ask_vote(&rpc, true).await
     }
 

@@ -98,6 +98,7 @@ pub fn install(shard: &ReplicaState, meta: &SnapshotMeta, data: SnapshotData) ->
             digest: installed.digest,
         };
         applied.position = installed.position;
+        *shard.last_applied.lock() = installed.position;
         applied.membership = codec::decode_membership(&installed.membership)?;
         applied.format = installed.format;
         applied.routes = installed.routes.clone();

@@ -13,6 +13,7 @@ use crate::shard::consensus::counted_calls::CountedCalls;
 use crate::shard::consensus::deferred_apply::Appends;
 use crate::shard::consensus::digests::DigestRing;
 use crate::shard::consensus::dispute::Dispute;
+use crate::shard::consensus::election_gate::ElectionGate;
 use crate::shard::consensus::retained_log::RetainedLog;
 use crate::shard::consensus::running_claims::RunningClaims;
 use hapax_core::facts::Facts;
@@ -20,7 +21,8 @@ use hapax_core::prevented::Event;
 use hapax_core::regions::{Gap, KnownGaps, Losses, ShardRoutes};
 use hapax_core::split::ShardSplit;
 use hapax_core::{
-    Address, Ahead, Change, Command, Lag, LogTime, Record, Reply, ShardState, State, Step, Verb, protect,
+    Address, Ahead, Change, Command, Lag, LogTime, Record, Reply, ShardState, State, Step, Verb, WallTime,
+    protect,
 };
 use hapax_host::env::Env;
 use hapax_host::stop::StopFlag;
@@ -89,8 +91,10 @@ pub struct ReplicaState {
     pub lead: watch::Sender<Option<Lead>>,
     /// The last term in which this replica has led since it was opened; 0 if it has not.
     pub led_term: AtomicU64,
-    /// When this follower last received something from its leader.
-    pub leader_contact: Mutex<Option<Instant>>,
+    /// Whether it takes part in a new election.
+    pub elections: Arc<ElectionGate>,
+    /// The last applied entry, for readers that must not wait for an apply.
+    pub last_applied: Arc<Mutex<Option<LogPosition>>>,
     /// Whether there has been no sign of the leader for too long. Updated regularly, for the router.
     pub is_orphaned: AtomicBool,
     /// Raised when stored data was found damaged: the replica must stop and be rebuilt.
@@ -114,7 +118,7 @@ pub struct ReplicaState {
     /// The table of the applied state, for readers that do not take its lock.
     pub routes: AppliedRoutes,
     /// When its group was recovered or restored, and the epoch of its tokens since.
-    pub seeded: Option<(LogTime, u8)>,
+    pub seeded: Option<(WallTime, u8)>,
     /// The newest map of this node.
     pub map: watch::Receiver<Arc<Map>>,
     /// The table over all replicas of this node.
@@ -152,21 +156,21 @@ impl ReplicaState {
     /// How far log time is behind the median wall clock, or without one behind this node's; absent until the clock is set.
     #[must_use]
     pub fn lag(&self) -> Option<Lag> {
-        self.times().map(|(now, wall_ms)| Lag { now, ms: wall_ms.saturating_sub(now.0) })
+        self.times().map(|(now, wall)| Lag::between(now, wall))
     }
 
     /// How far it is ahead of that clock.
     #[must_use]
     pub fn ahead(&self) -> Option<Ahead> {
-        self.times().map(|(now, wall_ms)| Ahead { wall_ms, ms: now.0.saturating_sub(wall_ms) })
+        self.times().map(|(now, wall)| Ahead::between(now, wall))
     }
 
-    fn times(&self) -> Option<(LogTime, u64)> {
+    fn times(&self) -> Option<(LogTime, WallTime)> {
         let wall_ms = self.median_wall_ms().unwrap_or_else(|| self.env.clock.wall_ms());
 
         // A copy is stamped: an idle shard slews only with its next stamp, and looking must not make one.
         let mut clock = self.clock.lock().clone();
-        Some((clock.stamp(self.env.clock.boot_ms(), Some(wall_ms))?, wall_ms))
+        Some((clock.stamp(self.env.clock.boot_ms(), Some(wall_ms))?, WallTime(wall_ms)))
     }
 
     /// Saves the lag for a cold start; may wait for the disk. This node's clock alone does not lower it.
@@ -236,7 +240,7 @@ impl ReplicaState {
             return None;
         }
 
-        let wall = LogTime(self.env.clock.wall_ms());
+        let wall = WallTime(self.env.clock.wall_ms());
         let known = self.map.borrow().losses().unwrap_or(&Losses::default()).over(address, lost, wall);
         (is_in_table || known.lost.is_some() || !known.floor.is_none()).then_some(known)
     }
@@ -251,7 +255,7 @@ impl ReplicaState {
 
     /// Notes that this follower received something from its leader.
     pub fn note_leader_contact(&self) {
-        *self.leader_contact.lock() = Some(Instant::now());
+        self.elections.note_leader_contact(Instant::now());
     }
 
     /// This replica's leadership, if it leads and may propose.

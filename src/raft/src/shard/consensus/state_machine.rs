@@ -114,6 +114,7 @@ impl StateMachine {
         let digest = applied.state.digest.to_le_bytes();
         applied.digests.note(at.index, digest);
         self.shard.records.apply(changes, meta_of(&applied));
+        *self.shard.last_applied.lock() = Some(at);
         Ok(result)
     }
 

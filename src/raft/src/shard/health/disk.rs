@@ -7,7 +7,7 @@ use std::fmt;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long nothing is written, although something waits, before the disk counts as stalled.
+/// How long nothing is written, although something waits, before the disk counts as stalled; beyond three of its last syncs.
 const STALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the disk must be healthy before it is trusted again.
 const HEALTHY_TIME_MIN: Duration = Duration::from_secs(3);
@@ -56,6 +56,8 @@ pub struct Reading {
     /// How long the current write of a small file beside the log has taken. There is one now and then, even without
     /// calls.
     pub writes_file_for: Duration,
+    /// How long the last syncs have taken.
+    pub sync: Duration,
 }
 
 /// Derives the state of the disk from the readings.
@@ -82,9 +84,10 @@ impl DiskWatch {
             self.progress_at = now;
         }
         self.writes = reading.writes;
+        let stall = STALL_TIMEOUT + 3 * reading.sync;
         let found = if reading.waits_for_room {
             Disk::Full
-        } else if now - self.progress_at >= STALL_TIMEOUT || reading.writes_file_for >= STALL_TIMEOUT {
+        } else if now - self.progress_at >= stall || reading.writes_file_for >= stall {
             Disk::Stalled
         } else if reading.is_short {
             Disk::Short
@@ -116,6 +119,7 @@ mod tests {
         has_queued: false,
         writes: 5,
         writes_file_for: Duration::ZERO,
+        sync: Duration::ZERO,
     };
 
     /// The state after each reading; they are half a second apart.

@@ -1,4 +1,4 @@
-//! Whether this node is busy, and whether its syncs are slow. Both decide who leads ([`crate::shard::consensus::choose_leader`]).
+//! Whether this node is busy, and whether it is slow: its syncs are, or it waits for a processor. Both decide who leads ([`crate::shard::consensus::choose_leader`]).
 //!
 //! Contract: pure. A state changes only once all readings have contradicted it for a while, since each change moves
 //! leaderships.
@@ -18,7 +18,11 @@ const CALM_TIME_MIN: Duration = Duration::from_secs(60);
 
 /// The mean duration from which syncs are slow. Spinning disks and network volumes take a tenth of it.
 const SLOW_SYNC_MIN: Duration = Duration::from_millis(100);
-/// How long the readings must agree before syncs count as slow, and as fast again.
+/// The scheduling delay from which a node is starved.
+const STARVED_DELAY_MIN: Duration = Duration::from_millis(100);
+/// How long after this node the peers may still report that they have become slow too.
+const PEER_REPORT_DELAY_MAX: Duration = Duration::from_secs(3);
+/// How long the readings must agree before a node counts as slow, and as fast again.
 const SLOW_TIME_MIN: Duration = Duration::from_secs(5);
 const FAST_TIME_MIN: Duration = Duration::from_secs(30);
 
@@ -34,6 +38,8 @@ pub struct Reading {
     pub syncs: u64,
     /// The sum of their durations, ns.
     pub sync_total_ns: u64,
+    /// How long a task waits for a processor.
+    pub delay: Duration,
 }
 
 /// Derives the load from the readings.
@@ -42,19 +48,37 @@ pub struct LoadWatch {
     last: Reading,
     busy: Debounced,
     slow: Debounced,
+    starved: Debounced,
+    /// The last reading that showed the node slow, before it counted as such.
+    slowing_at: Option<Instant>,
 }
 
 impl LoadWatch {
-    /// Adds a reading.
-    pub fn read(&mut self, reading: Reading, now: Instant) {
+    /// Adds a reading; returns the mean duration of the syncs since the last one, if there were any.
+    pub fn read(&mut self, reading: Reading, now: Instant) -> Option<Duration> {
         let before = std::mem::replace(&mut self.last, reading);
         let limit = if self.busy.value { CALM_CALLS } else { BUSY_CALLS };
         self.busy.read(reading.calls >= limit, now, BUSY_TIME_MIN, CALM_TIME_MIN);
         // An idle disk proves nothing either way.
         let spent_ns = reading.sync_total_ns.saturating_sub(before.sync_total_ns);
-        if let Some(mean_ns) = spent_ns.checked_div(reading.syncs.saturating_sub(before.syncs)) {
-            self.slow.read(Duration::from_nanos(mean_ns) >= SLOW_SYNC_MIN, now, SLOW_TIME_MIN, FAST_TIME_MIN);
+        let sync = spent_ns.checked_div(reading.syncs.saturating_sub(before.syncs)).map(Duration::from_nanos);
+
+        let (is_slow, is_starved) =
+            (sync.map(|sync| sync >= SLOW_SYNC_MIN), reading.delay >= STARVED_DELAY_MIN);
+        if !self.is_slow() && (is_starved || is_slow == Some(true)) {
+            self.slowing_at = Some(now);
         }
+        if let Some(is_slow) = is_slow {
+            self.slow.read(is_slow, now, SLOW_TIME_MIN, FAST_TIME_MIN);
+        }
+        self.starved.read(is_starved, now, SLOW_TIME_MIN, FAST_TIME_MIN);
+        sync
+    }
+
+    /// Whether it is becoming slow, or has just become so. Its peers may be in the same state, so it cannot tell who should lead.
+    #[must_use]
+    pub fn is_slowing(&self, now: Instant) -> bool {
+        self.slowing_at.is_some_and(|at| now - at < PEER_REPORT_DELAY_MAX)
     }
 
     /// Whether the node has many calls.
@@ -63,10 +87,10 @@ impl LoadWatch {
         self.busy.value
     }
 
-    /// Whether its syncs are slow.
+    /// Whether it is slow.
     #[must_use]
-    pub fn has_slow_syncs(&self) -> bool {
-        self.slow.value
+    pub fn is_slow(&self) -> bool {
+        self.slow.value || self.starved.value
     }
 }
 
@@ -111,7 +135,7 @@ mod tests {
                 let syncs = last.syncs + u64::from(sync_ms.is_some());
                 let sync_total_ns = last.sync_total_ns + sync_ms.unwrap_or(0) * 1_000_000;
                 self.now += Duration::from_secs(1);
-                self.watch.read(Reading { calls, syncs, sync_total_ns }, self.now);
+                self.watch.read(Reading { calls, syncs, sync_total_ns, delay: Duration::ZERO }, self.now);
             }
             &self.watch
         }
@@ -132,14 +156,14 @@ mod tests {
     #[test]
     fn syncs_are_slow_only_if_they_stay_so_and_an_idle_disk_proves_nothing() {
         let mut fed = Fed::new();
-        assert!(!fed.feed(100, 0, Some(99)).has_slow_syncs());
-        assert!(!fed.feed(1, 0, Some(900)).has_slow_syncs());
-        assert!(!fed.feed(100, 0, None).has_slow_syncs(), "one slow sync, and then none");
-        assert!(!fed.feed(1, 0, Some(900)).has_slow_syncs(), "a second one, much later");
-        assert!(!fed.feed(1, 0, Some(1)).has_slow_syncs());
-        assert!(fed.feed(6, 0, Some(100)).has_slow_syncs());
-        assert!(fed.feed(100, 0, None).has_slow_syncs());
-        assert!(fed.feed(30, 0, Some(1)).has_slow_syncs());
-        assert!(!fed.feed(1, 0, Some(1)).has_slow_syncs());
+        assert!(!fed.feed(100, 0, Some(99)).is_slow());
+        assert!(!fed.feed(1, 0, Some(900)).is_slow());
+        assert!(!fed.feed(100, 0, None).is_slow(), "one slow sync, and then none");
+        assert!(!fed.feed(1, 0, Some(900)).is_slow(), "a second one, much later");
+        assert!(!fed.feed(1, 0, Some(1)).is_slow());
+        assert!(fed.feed(6, 0, Some(100)).is_slow());
+        assert!(fed.feed(100, 0, None).is_slow());
+        assert!(fed.feed(30, 0, Some(1)).is_slow());
+        assert!(!fed.feed(1, 0, Some(1)).is_slow());
     }
 }

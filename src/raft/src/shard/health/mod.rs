@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`serving`] | decides whether this node can serve a shard now |
 //! | [`disk`] | the state of the disk |
-//! | [`load`] | whether this node is busy, or its syncs are slow |
+//! | [`load`] | whether this node is busy, or slow |
 //!
 //! `tasks::health_watch` keeps them up to date and asks the peers; `tasks::readiness` decides for the whole node.
 //!
@@ -19,6 +19,7 @@ pub mod serving;
 
 use crate::base::policies;
 use crate::shard::consensus::choose_leader::Loads;
+use crate::shard::consensus::pace::Pace;
 use crate::shard::consensus::voters::Voters;
 use crate::transport::links::Links;
 use disk::{Disk, DiskWatch};
@@ -28,6 +29,7 @@ use hapax_wire::peer::{Health as Report, Load, PeerBody, Setting};
 use load::LoadWatch;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -44,6 +46,7 @@ pub struct Health {
     /// Whether the node has started, and its Bloom filters have not read its records yet.
     is_warming_up: AtomicBool,
     spread_leaders: bool,
+    pub(crate) pace: Arc<Pace>,
     pub(crate) load: Mutex<LoadWatch>,
     pub(crate) peer_loads: Mutex<BTreeMap<NodeId, Load>>,
 }
@@ -67,6 +70,7 @@ impl Health {
             is_stopping: AtomicBool::new(false),
             is_warming_up: AtomicBool::new(false),
             spread_leaders,
+            pace: Arc::default(),
             load: Mutex::default(),
             peer_loads: Mutex::default(),
         }
@@ -127,7 +131,7 @@ impl Health {
     #[must_use]
     pub fn load(&self) -> Load {
         let load = self.load.lock();
-        Load { wants_spread: self.spread_leaders || load.is_busy(), has_slow_syncs: load.has_slow_syncs() }
+        Load { wants_spread: self.spread_leaders || load.is_busy(), has_slow_syncs: load.is_slow() }
     }
 
     /// The load that this node, which is `me`, reports. The node on which leaders gather speaks for all, also for peers that it

@@ -21,6 +21,8 @@ pub struct Facts {
     pub last_sign: Option<Duration>,
     /// Whether this replica leads and its clock is set.
     pub may_propose: bool,
+    /// Whether this node has a connection of its own to the leader's. It may hear a leader to which it cannot forward.
+    pub reaches_leader: bool,
     /// The node's disk.
     pub disk: Disk,
 }
@@ -51,6 +53,8 @@ pub enum Trouble {
     NoQuorum,
     /// Its leader does not answer.
     LeaderSilent,
+    /// Its leader is heard, but calls cannot be forwarded to it.
+    LeaderUnreachable,
     /// This replica was elected, but does not stamp entries yet.
     TakesOver,
     /// This node leads it, but the disk does not accept everything.
@@ -63,6 +67,7 @@ impl fmt::Display for Trouble {
             Self::NoLeader => "no leader is known",
             Self::NoQuorum => "this node leads it, but a majority of its replicas does not answer",
             Self::LeaderSilent => "its leader does not answer",
+            Self::LeaderUnreachable => "this node cannot connect to its leader",
             Self::TakesOver => "its new leader is not ready yet",
             Self::Disk(_) => "this node leads it, but its disk does not accept everything",
         })
@@ -81,7 +86,11 @@ pub fn serving(facts: &Facts, patience: Duration) -> Serving {
     if facts.last_sign.is_none_or(|age| age > patience) {
         return none(if leads { Trouble::NoQuorum } else { Trouble::LeaderSilent });
     }
-    let trouble = (leads && facts.disk != Disk::Writes).then_some(Trouble::Disk(facts.disk));
+    let trouble = if leads {
+        (facts.disk != Disk::Writes).then_some(Trouble::Disk(facts.disk))
+    } else {
+        (!facts.reaches_leader).then_some(Trouble::LeaderUnreachable)
+    };
     Serving { leader: Some(leader), trouble }
 }
 
@@ -115,7 +124,7 @@ mod tests {
         ];
         for (row, (leader, sign_ms, may_propose, disk, counts, trouble)) in table.into_iter().enumerate() {
             let last_sign = sign_ms.map(Duration::from_millis);
-            let facts = Facts { me, leader, last_sign, may_propose, disk };
+            let facts = Facts { me, leader, last_sign, may_propose, reaches_leader: true, disk };
             let decided = serving(&facts, Duration::from_secs(2));
             assert_eq!(decided, Serving { leader: counts, trouble }, "row {row}: {facts:?}");
         }

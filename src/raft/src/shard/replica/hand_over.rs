@@ -44,7 +44,7 @@ impl HandOver {
         }
         let (placement, health) = (replica.placement(), &context.health);
         let to: Vec<ReplicaId> = if health.can_lead() {
-            let is_due = now - since >= LEADERSHIP_AGE_MIN;
+            let is_due = now - since >= LEADERSHIP_AGE_MIN && !health.load.lock().is_slowing(now);
             let is_ready =
                 |to: &ReplicaId| is_caught_up(replica, *to) && has_just_answered(context, replica, *to);
             better_leader(context, replica).filter(|to| is_due && is_ready(to)).into_iter().collect()
@@ -104,7 +104,8 @@ fn candidates(context: &Context, replica: &Replica) -> Vec<ReplicaId> {
 
 /// The first of these replicas that answers now. Heartbeats do not show one that froze a moment ago.
 async fn first_to_answer(replica: &Replica, candidates: &[ReplicaId]) -> Option<ReplicaId> {
-    let ask = |voter: &ReplicaId| timeout(PROBE_TIMEOUT, replica.leadership().is_followed_by(*voter));
+    let within = PROBE_TIMEOUT + replica.state().elections.pace().slack();
+    let ask = |voter: &ReplicaId| timeout(within, replica.leadership().is_followed_by(*voter));
     let mut answers: FuturesOrdered<_> = candidates.iter().map(ask).collect();
     for voter in candidates {
         if answers.next().await == Some(Ok(true)) {
@@ -123,11 +124,12 @@ pub fn has_just_answered(context: &Context, replica: &Replica, follower: Replica
     silence_of(replica, follower).is_some_and(|silence| silence < lately)
 }
 
-/// The time since the last heartbeat that a replica answered was sent.
+/// The time since the last heartbeat that a replica answered was sent, without what this node's own slowness explains.
 fn silence_of(replica: &Replica, follower: ReplicaId) -> Option<Duration> {
     let metrics = replica.raft().metrics();
     let metrics = metrics.borrow_watched();
-    Some(metrics.heartbeat.as_ref()?.get(&follower.as_u64())?.as_ref()?.elapsed())
+    let silence = metrics.heartbeat.as_ref()?.get(&follower.as_u64())?.as_ref()?.elapsed();
+    Some(silence.saturating_sub(replica.state().elections.pace().slack()))
 }
 
 /// Whether a replica answers heartbeats and has nearly the whole log.

@@ -71,15 +71,17 @@ impl Replica {
         let shard = Arc::new(open::shard(context, placement, &opened));
         let votes = opened.log.clone();
         let log = LogStore::new(opened.log, Arc::clone(&shard));
-        let network = NetworkFactory::new(
-            placement.shard,
-            placement.replica,
-            Arc::clone(&context.links),
-            context.config.timing,
-            shard.damaged.clone(),
-            Arc::clone(&shard.retained_log),
-            Arc::clone(&shard.dispute),
-        );
+        let network = NetworkFactory {
+            shard: placement.shard,
+            me: placement.replica,
+            links: Arc::clone(&context.links),
+            timing: context.config.timing,
+            damaged: shard.damaged.clone(),
+            retained_log: Arc::clone(&shard.retained_log),
+            dispute: Arc::clone(&shard.dispute),
+            elections: Arc::clone(&shard.elections),
+            last_applied: Arc::clone(&shard.last_applied),
+        };
         let (machine, machine_released) = StateMachine::new(Arc::clone(&shard), log.clone());
         let config = Arc::new(raft_config(context, placement.shard));
         let raft = RaftGroup::new(placement.replica.as_u64(), config, network, log, machine).await;

@@ -9,6 +9,7 @@ use crate::base::observe::Anomaly;
 use crate::base::own_replicas::Placement;
 use crate::shard::consensus::counted_calls::CountedCalls;
 use crate::shard::consensus::deferred_apply::Appends;
+use crate::shard::consensus::election_gate::ElectionGate;
 use crate::shard::consensus::log_store::newest_stamped;
 use crate::shard::consensus::state::{AppliedState, ReplicaState};
 use crate::shard::context::Context;
@@ -151,7 +152,8 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         held: Arc::clone(&context.held),
         readings: Arc::clone(&context.readings),
         lead: watch::Sender::new(None),
-        leader_contact: parking_lot::Mutex::default(),
+        elections: Arc::new(ElectionGate::new(Arc::clone(&context.health.pace))),
+        last_applied: Arc::new(parking_lot::Mutex::new(meta.position)),
         is_orphaned: AtomicBool::new(false),
         damaged: StopFlag::new(),
         installing: tokio::sync::Mutex::default(),

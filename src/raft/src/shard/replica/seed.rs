@@ -11,7 +11,7 @@ use crate::base::codec;
 use crate::base::types::{Membership, Payload, Proposal, StoredMembership, Vote, log_id};
 use hapax_core::regions::{RegionVerb, RouteTable};
 use hapax_core::split::{Attempt, Place, ShardSplit, Slice, SplitVerb};
-use hapax_core::{Address, Lag, LogTime, Record, Records as _, ShardState, State, Token, Verb};
+use hapax_core::{Address, Lag, LogTime, Record, Records as _, ShardState, State, Token, Verb, WallTime};
 use hapax_host::env::blocking;
 use hapax_store::codec::batch::decode_batch;
 use hapax_store::log::{GroupId, GroupLog, Log, LogEntry, LogError, LogPosition};
@@ -258,7 +258,7 @@ impl SeedWriter {
 }
 
 /// The position after which the log of a seed begins.
-fn start_of(last: Option<LogPosition>, at: LogTime) -> Result<LogPosition, SeedError> {
+fn start_of(last: Option<LogPosition>, at: WallTime) -> Result<LogPosition, SeedError> {
     let last = last.unwrap_or(LogPosition { term: 1, index: 0 });
     let index = last.index.saturating_add(1).max(at.0.saturating_mul(ENTRIES_PER_MS));
     if index > Token::INDEX_MAX - INDEXES_LEFT {

@@ -1,14 +1,19 @@
 //! Commands that wait for an entry, in lanes that take turns.
 //!
 //! Contract: each first segment of a tenant path has its own lane, so that a tenant with many calls delays the others
-//! only until it is their turn. Each lane keeps its order; a single lane is a plain queue. Pure.
+//! only until it is their turn. In a lane, the urgent commands go first; each kind keeps its order. Pure.
 
 use std::collections::{HashMap, VecDeque};
+
+/// The urgent items of a lane, and the others.
+type Lane<T> = [VecDeque<T>; 2];
+const URGENT: usize = 0;
+const USUAL: usize = 1;
 
 /// All lanes of a shard.
 #[derive(Debug)]
 pub struct Lanes<T> {
-    lanes: HashMap<Box<[u8]>, VecDeque<T>>,
+    lanes: HashMap<Box<[u8]>, Lane<T>>,
     /// The names of the lanes that are not empty, in the order of their turns.
     turns: VecDeque<Box<[u8]>>,
     len: usize,
@@ -36,33 +41,48 @@ impl<T> Lanes<T> {
     /// The number of items in one lane.
     #[must_use]
     pub fn len_of(&self, lane: &[u8]) -> usize {
-        self.lanes.get(lane).map_or(0, VecDeque::len)
+        self.lanes.get(lane).map_or(0, |[urgent, usual]| urgent.len() + usual.len())
+    }
+
+    /// The oldest item of a lane that is not urgent.
+    #[must_use]
+    pub fn oldest_of(&self, lane: &[u8]) -> Option<&T> {
+        self.lanes.get(lane)?[USUAL].front()
     }
 
     /// Appends an item to a lane.
     pub fn push(&mut self, lane: &[u8], item: T) {
+        self.push_as(USUAL, lane, item);
+    }
+
+    /// Puts an item before all of its lane that are not urgent.
+    pub fn push_urgent(&mut self, lane: &[u8], item: T) {
+        self.push_as(URGENT, lane, item);
+    }
+
+    fn push_as(&mut self, kind: usize, lane: &[u8], item: T) {
         self.len += 1;
         if let Some(lane) = self.lanes.get_mut(lane) {
-            return lane.push_back(item);
+            return lane[kind].push_back(item);
         }
         let name: Box<[u8]> = lane.into();
         self.turns.push_back(name.clone());
-        self.lanes.insert(name, VecDeque::from([item]));
+        self.lanes.entry(name).or_default()[kind].push_back(item);
     }
 
     /// The item whose turn is next.
     #[must_use]
     pub fn first(&self) -> Option<&T> {
-        self.lanes.get(self.turns.front()?)?.front()
+        self.lanes.get(self.turns.front()?)?.iter().find_map(VecDeque::front)
     }
 
     /// Takes that item; the next turn goes to another lane.
     pub fn pop(&mut self) -> Option<T> {
         let turn = self.turns.pop_front()?;
         let lane = self.lanes.get_mut(&turn)?;
-        let item = lane.pop_front()?;
+        let item = lane.iter_mut().find_map(VecDeque::pop_front)?;
         self.len -= 1;
-        if lane.is_empty() {
+        if lane.iter().all(VecDeque::is_empty) {
             self.lanes.remove(&turn);
         } else {
             self.turns.push_back(turn);
@@ -73,13 +93,13 @@ impl<T> Lanes<T> {
     /// Takes out all items for which `is_out` is true. The others keep their order.
     pub fn take(&mut self, mut is_out: impl FnMut(&T) -> bool) -> Vec<T> {
         let mut taken = Vec::new();
-        for lane in self.lanes.values_mut() {
+        for lane in self.lanes.values_mut().flatten() {
             let (out, rest): (Vec<_>, Vec<_>) = lane.drain(..).partition(&mut is_out);
             taken.extend(out);
             lane.extend(rest);
         }
         self.len -= taken.len();
-        self.lanes.retain(|_, lane| !lane.is_empty());
+        self.lanes.retain(|_, lane| !lane.iter().all(VecDeque::is_empty));
         self.turns.retain(|name| self.lanes.contains_key(name));
         taken
     }

@@ -82,7 +82,7 @@ impl ReplicaView for LiveReplica {
                 format!("route {}: this region has started, and asks the others first", it.route.prefix);
             return Admission::Nothing(Refusal::definite(ErrorCode::Unavailable, text));
         }
-        table.admission(address, stamp.max(LogTime(self.shard.env.clock.wall_ms())))
+        table.admission(address, self.routes.confirmed.time_of_horizons(stamp, &self.shard.env))
     }
 
     fn must_apply(&self, command: &Command) -> bool {
@@ -97,10 +97,13 @@ impl ReplicaView for LiveReplica {
         command: &Command,
         found: Option<&Record>,
         quota: QuotaLimits,
+        pending: u64,
     ) -> Option<Reply> {
         let stamp = self.shard.stamp().unwrap_or_default();
         let shares = self.shard.applied.lock().split.quota_shares(self.shard.founded_shards);
-        self.shard.records.with_quotas(|quotas| quotas.refuse(command, found, quota, shares, stamp))?
+        self.shard
+            .records
+            .with_quotas(|quotas| quotas.refuse(command, found, quota, shares, pending, stamp))?
     }
 
     fn check_room(&self, purpose: Purpose) -> Result<(), Refusal> {

@@ -59,6 +59,7 @@ pub(crate) fn look_at_disk(context: &Context, now: Instant) {
         has_queued: stats.queued_bytes > 0,
         writes: stats.writes,
         writes_file_for: context.clocks.writes_for(now),
+        sync: context.health.pace.sync(),
     };
     let (before, disk) = {
         let mut watch = context.health.disk.lock();
@@ -83,12 +84,20 @@ fn look_at_filters(context: &Context, running: &[Arc<Replica>]) {
 /// Takes a reading of the load.
 fn look_at_load(context: &Context, calls: usize, now: Instant) {
     let (stats, before) = (context.log.stats(), context.health.load());
-    let reading = load::Reading { calls, syncs: stats.syncs, sync_total_ns: stats.sync_total_ns };
-    context.health.load.lock().read(reading, now);
+    let pace = &context.health.pace;
+    let reading =
+        load::Reading { calls, syncs: stats.syncs, sync_total_ns: stats.sync_total_ns, delay: pace.delay() };
+    if let Some(sync) = context.health.load.lock().read(reading, now) {
+        pace.note_sync(sync);
+    }
     let load = context.health.load();
     match (before.has_slow_syncs, load.has_slow_syncs) {
-        (false, true) => tracing::warn!("syncs are slow: leadership goes to faster nodes, if there are any"),
-        (true, false) => tracing::info!("syncs are fast again"),
+        (false, true) => tracing::warn!(
+            sync = ?pace.sync(),
+            scheduling_delay = ?pace.delay(),
+            "this node is slow: leadership goes to faster nodes, if there are any"
+        ),
+        (true, false) => tracing::info!("this node is fast again"),
         _ => {}
     }
     match (before.wants_spread, load.wants_spread) {
@@ -135,11 +144,13 @@ pub(crate) fn of_group(context: &Context, replica: &Replica) -> Serving {
         // This replica's own vote is a quorum.
         _ if replica.voters().is_quorum(|voter| voter == me) => Some(Duration::ZERO),
         Some(leader) if leader == me => replica.leadership().last_confirmed().map(|at| at.elapsed()),
-        _ => replica.state().leader_contact.lock().map(|at| at.elapsed()),
+        _ => replica.state().elections.leader_contact().map(|at| at.elapsed()),
     };
     let may_propose = replica.state().lead().is_some();
-    let facts = Facts { me, leader, last_sign, may_propose, disk: context.health.disk() };
-    serving(&facts, patience(&context.config.timing))
+    let reaches_leader =
+        leader.is_some_and(|leader| leader.node() == me.node() || context.links.is_up(leader.node()));
+    let facts = Facts { me, leader, last_sign, may_propose, reaches_leader, disk: context.health.disk() };
+    serving(&facts, patience(&context.config.timing) + context.health.pace.slack())
 }
 
 /// Asks the peers until `stop`.

@@ -40,6 +40,7 @@ pub async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
             () = sleep_until(next) => {}
             () = stop.wait() => return,
         }
+        replicas.context().health.pace.note_lateness(next.elapsed());
     }
 }
 
@@ -47,6 +48,7 @@ pub async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
 async fn round(replicas: &Replicas, first_seen: &mut FirstSeen) -> Instant {
     let now = Instant::now();
     let timing = &replicas.context().config.timing;
+    let slack = replicas.context().health.pace.slack_with_sync();
     let earlier = std::mem::take(first_seen);
 
     for replica in replicas.running() {
@@ -55,7 +57,9 @@ async fn round(replicas: &Replicas, first_seen: &mut FirstSeen) -> Instant {
         let since = earlier.get(&leadership).copied().unwrap_or(now);
         first_seen.insert(leadership, since);
 
-        if !Election::of(timing).is_quiet_after(quorum_silence(&replica).unwrap_or(now - since)) {
+        // A follower's first answer waits until it has saved its vote.
+        let silence = quorum_silence(&replica).unwrap_or(now - since).saturating_sub(slack);
+        if !Election::of(timing).is_quiet_after(silence) {
             // This only queues it. A group that has ended is restarted by its supervisor.
             let _ended = replica.raft().trigger().heartbeat().await;
         }

@@ -7,7 +7,7 @@ use crate::base::past::KnownPast;
 use crate::shard::context::Context;
 use crate::transport::link::PeerLink;
 use futures_util::future::{join, join_all};
-use hapax_core::LogTime;
+use hapax_core::WallTime;
 use hapax_core::past::Past;
 use hapax_host::stop::Stopping;
 use hapax_wire::ids::NodeId;
@@ -104,6 +104,6 @@ pub fn answer(context: &Context, PastAsk(theirs): &PastAsk) -> PastReply {
     PastReply(Box::new(context.past.now().past.clone()))
 }
 
-fn now(context: &Context) -> LogTime {
-    LogTime(context.env.clock.wall_ms())
+fn now(context: &Context) -> WallTime {
+    WallTime(context.env.clock.wall_ms())
 }

@@ -6,6 +6,7 @@ use super::health_watch::of_group;
 use crate::base::config::FJALL_REPLICAS_MAX;
 use crate::shard::context::Context;
 use crate::shard::health::disk::Disk;
+use crate::shard::health::serving::{Serving, Trouble};
 use crate::shard::replica::replicas::Replicas;
 use hapax_core::META_SHARD;
 use hapax_wire::map::{Map, Row, Standing};
@@ -61,9 +62,20 @@ pub(crate) fn of(replicas: &Replicas) -> Readiness {
         let trouble = match running {
             None => Some(supervisor.trouble.lock().clone().unwrap_or_else(|| "it is starting".to_owned())),
             Some(replica) if replica.has_no_vote() => None,
-            Some(replica) => of_group(context, &replica).trouble.map(|trouble| trouble.to_string()),
+            Some(replica) => describe(of_group(context, &replica), &map),
         };
         reasons.extend(trouble.map(|trouble| format!("{name}: {trouble}")));
+    }
+    let is_reached = |row: &Row| {
+        row.members
+            .iter()
+            .map(|it| it.replica.node())
+            .any(|it| it == context.config.node || context.links.is_up(it))
+    };
+    let unreached =
+        map.rows.iter().filter(|row| map.unopened(row.shard).is_none() && !is_reached(row)).count();
+    if unreached > 0 {
+        reasons.push(format!("shards to none of whose replicas this node can connect: {unreached}"));
     }
     // If everything is served, a peer has merely not noticed yet that an earlier process has ended.
     if let (Some(why), false) = (context.boot_records.displacement(), reasons.is_empty()) {
@@ -73,6 +85,15 @@ pub(crate) fn of(replicas: &Replicas) -> Readiness {
         reasons.insert(0, OTHER_VERSION.to_owned());
     }
     if reasons.is_empty() { Readiness::Ready } else { Readiness::NotReady { reasons } }
+}
+
+/// The trouble of a shard, with the other end of a broken link.
+fn describe(serving: Serving, map: &Map) -> Option<String> {
+    let trouble = serving.trouble?;
+    Some(match serving.leader.and_then(|leader| map.node(leader.node())) {
+        Some(leader) if trouble == Trouble::LeaderUnreachable => format!("{trouble}, {}", leader.name),
+        _ => trouble.to_string(),
+    })
 }
 
 /// How many replicas this node has lost, with an earlier disk or to damage, and no voter has replaced yet. Their shards

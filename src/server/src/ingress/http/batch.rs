@@ -44,11 +44,8 @@ pub(super) async fn serve(
     Extension(caller): Extension<Identified>,
     request: Request,
 ) -> Response {
-    let trace = TraceContext::of(request.headers());
-    let read = async {
-        let body = api.room.read(request).await?;
-        Ok((read(Sender { api: &api, caller: &caller, trace: &trace }, body.text()?)?, api.service()?))
-    };
+    let (trace, version) = (TraceContext::of(request.headers()), request.version());
+    let read = async { Ok((api.parse(request, (&caller, &trace), read).await?, api.service()?)) };
     let (asked, service) = match read.await {
         Ok(read) => read,
         Err(refusal) => return api.refuse(&refusal),
@@ -59,7 +56,7 @@ pub(super) async fn serve(
         refused.push(call.map(|asked| requests.push(asked.request)).err());
     }
     let mut answered =
-        calls::answers(&api.as_caller(&*service, caller, trace), requests, 0).await.into_iter();
+        calls::answers(&api.as_caller(&*service, caller, trace, version), requests, 0).await.into_iter();
     let answers = refused.into_iter().filter_map(|refusal| match refusal {
         Some(refusal) => Some(Answer::refused(refusal)),
         None => answered.next(),

@@ -25,6 +25,8 @@ const BODY_BYTES_MAX: usize = 1 << 20;
 const BODY_READ_TIMEOUT: Duration = Duration::from_secs(30);
 /// The memory limit for all bodies together, bytes.
 const TOTAL_BYTES_MAX: usize = 256 << 20;
+/// The part of it that only the requests of holders may use, bytes.
+const HOLDER_BYTES: usize = 32 << 20;
 /// Smaller answers are not counted: a holder must receive its grant, whatever else uses the memory. The number of
 /// connections limits them.
 const SMALL_BYTES: usize = 4 << 10;
@@ -106,6 +108,7 @@ impl Room {
         if request.body().size_hint().lower() > limit as u64 {
             return Err(too_large());
         }
+        let kept_bytes = if super::is_of_holder(request) { 0 } else { HOLDER_BYTES };
         let body = request.body_mut();
         let read = async {
             // Memory is reserved as data arrives: an announced length alone reserves nothing.
@@ -116,7 +119,7 @@ impl Room {
                 if bytes.len() + data.len() > limit {
                     return Err(too_large());
                 }
-                self.grow(&mut share, bytes.len() + data.len())?;
+                self.grow(&mut share, bytes.len() + data.len(), kept_bytes)?;
                 bytes.extend_from_slice(&data);
             }
             Ok(Text { bytes: bytes.freeze(), _share: share })
@@ -125,8 +128,13 @@ impl Room {
         timeout(BODY_READ_TIMEOUT, read).await.unwrap_or_else(late)
     }
 
-    /// Extends the reservation to `bytes` in total.
-    fn grow(&self, share: &mut Option<OwnedSemaphorePermit>, bytes: usize) -> Result<(), Refusal> {
+    /// Extends the reservation to `bytes` in total, if that leaves `kept_bytes` free.
+    fn grow(
+        &self,
+        share: &mut Option<OwnedSemaphorePermit>,
+        bytes: usize,
+        kept_bytes: usize,
+    ) -> Result<(), Refusal> {
         let reserved = share.as_ref().map_or(0, OwnedSemaphorePermit::num_permits) * UNIT_BYTES;
         if bytes <= reserved {
             return Ok(());
@@ -134,7 +142,10 @@ impl Room {
         let full = || {
             Refusal::definite(ErrorCode::Overloaded, "the node has reached its limit of concurrent requests")
         };
-        let more = self.take(bytes - reserved).ok_or_else(full)?;
+        let more = self
+            .take(bytes - reserved)
+            .filter(|_| self.0.available_permits() * UNIT_BYTES >= kept_bytes)
+            .ok_or_else(full)?;
         match share {
             Some(share) => share.merge(more),
             None => *share = Some(more),

@@ -5,6 +5,7 @@
 
 use super::strict_json::invalid;
 use super::trace_context::TraceContext;
+use super::waiters::Waiters;
 use crate::security::Identified;
 use crate::service::{Service, payload_bytes};
 use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, Request};
@@ -103,6 +104,8 @@ pub(super) struct Line<'a> {
     pub(super) security: &'a Arc<Security>,
     /// The trace of all its calls.
     pub(super) trace: TraceContext,
+    /// Where a call that waits needs a place, if it holds a connection meanwhile.
+    pub(super) waiters: Option<&'a Waiters>,
 }
 
 impl Line<'_> {
@@ -218,8 +221,18 @@ fn marked(answer: Answer) -> Answer {
     }
 }
 
-/// Returns the answer to one call.
-pub(super) async fn answer(line: &Line<'_>, request: Request, wait_ms: u64) -> Answer {
+/// Returns the answer to one call. It does not wait if too many do.
+pub(super) async fn answer(line: &Line<'_>, mut request: Request, mut wait_ms: u64) -> Answer {
+    let waiters = line.waiters.filter(|_| wait_ms > 0);
+    let place = waiters.map(|waiters| waiters.admit(line.security.usage(&line.caller.principal)));
+    if let Some(None) = place {
+        wait_ms = 0;
+        match &mut request.ask {
+            Ask::Claim(claim) => claim.wait_ms = 0,
+            Ask::Get(get) => get.wait_ms = 0,
+            _ => {}
+        }
+    }
     answers(line, vec![request], wait_ms).await.pop().unwrap_or_else(|| Answer::refused(late()))
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Contract: the number of connections is limited. An authenticated client keeps its slot, and has at most half of
 //! them. If all slots are taken, the oldest unauthenticated connection is closed for a new one. On a node without
-//! security, clients cannot be distinguished, and a new connection is refused.
+//! security, clients cannot be distinguished. A connection beyond these limits serves only a holder, and is then closed.
 
 use hapax_core::{ErrorCode, Principal, Refusal};
 use hapax_raft::base::client_usage::Used;
@@ -29,6 +29,8 @@ pub(super) struct Connection {
     pub(super) peer: Option<Arc<Peer>>,
     /// The total number of slots.
     slots: usize,
+    /// Whether it has got none of them.
+    pub(super) is_spare: bool,
     is_known: AtomicBool,
     used: Mutex<Option<Used>>,
 }
@@ -38,12 +40,23 @@ impl Connection {
         Arc::new(Self { from: Some(from), peer: peer.map(Arc::new), slots, ..Self::default() })
     }
 
+    /// One for which there is no slot.
+    pub(super) fn spare(from: SocketAddr, peer: Option<Peer>) -> Arc<Self> {
+        Arc::new(Self { from: Some(from), peer: peer.map(Arc::new), is_spare: true, ..Self::default() })
+    }
+
     /// Records the client of the connection. Behind a proxy, every request may be from a different client; the first
     /// one counts.
     ///
     /// # Errors
-    /// `overloaded` if this client already has half of all slots.
+    /// `overloaded` if it has no slot, or this client already has half of all slots.
     pub(super) fn belongs_to(&self, principal: &Principal, security: &Security) -> Result<(), Refusal> {
+        if self.is_spare {
+            return Err(Refusal::definite(
+                ErrorCode::Overloaded,
+                "the node has reached its connection limit",
+            ));
+        }
         if self.is_known.load(Ordering::Acquire) {
             return Ok(());
         }
@@ -85,8 +98,13 @@ impl ConnectionSlots {
         Self { count, free: Arc::new(Semaphore::new(count)), strangers: Mutex::default() }
     }
 
+    /// A slot, once one is free.
+    pub(super) async fn next_free(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.free).acquire_owned().await.ok()
+    }
+
     /// A free slot.
-    pub(super) fn try_take(&self) -> Option<OwnedSemaphorePermit> {
+    fn try_take(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.free).try_acquire_owned().ok()
     }
 

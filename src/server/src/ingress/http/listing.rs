@@ -50,7 +50,7 @@ pub(super) async fn serve(
         Ok(read) => read,
         Err(refusal) => return api.refuse(&refusal),
     };
-    api.room.respond(match list(&api.as_caller(&*service, caller, trace), query).await {
+    api.room.respond(match list(&api.as_caller(&*service, caller, trace, request.version()), query).await {
         Ok(page) => status_codes::success(Body::Page(page)),
         Err(answer) => status_codes::render(&answer, false),
     })

@@ -24,6 +24,7 @@ mod requests;
 mod revision_number;
 mod serve;
 mod shared_fields;
+mod slow_work;
 mod status_codes;
 mod strict_json;
 #[cfg(test)]
@@ -31,6 +32,7 @@ mod tests;
 mod timeouts;
 mod trace_context;
 mod unread_calls;
+mod waiters;
 
 pub use answers::{Body as ReplyBody, Page, Witnessed};
 pub use serve::Port;
@@ -42,7 +44,7 @@ use crate::telemetry::meaning::Notable;
 use crate::telemetry::metrics::Metrics;
 use axum::Router;
 use axum::extract::{Extension, Path, Request, State};
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Version, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use body::Room;
@@ -60,6 +62,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use trace_context::TraceContext;
 use unread_calls::Sender;
+use waiters::Waiters;
 
 /// The node that the API serves.
 pub trait Backend: Health {
@@ -85,6 +88,7 @@ struct Api {
     metrics: Arc<Metrics>,
     env: Env,
     room: Room,
+    waiters: Waiters,
     places: SeenPlaces,
     security: Arc<Security>,
     /// Whether only this machine can reach the port.
@@ -103,8 +107,28 @@ impl Api {
         service: &'a dyn Service,
         caller: Identified,
         trace: TraceContext,
+        version: Version,
     ) -> calls::Line<'a> {
-        calls::Line { service, caller, security: &self.security, trace }
+        let waiters = (version < Version::HTTP_2).then_some(&self.waiters);
+        calls::Line { service, caller, security: &self.security, trace, waiters }
+    }
+
+    /// Reads a request's body, and parses it where that holds up nothing else.
+    async fn parse<T: Send + 'static>(
+        self: &Arc<Self>,
+        request: Request,
+        (caller, trace): (&Identified, &TraceContext),
+        parse: impl FnOnce(Sender<'_>, &str) -> Result<T, Refusal> + Send + 'static,
+    ) -> Result<T, Refusal> {
+        let body = self.room.read(request).await?;
+        let text = body.text()?;
+        if text.len() <= slow_work::INLINE_BYTES_MAX {
+            return parse(Sender { api: self, caller, trace }, text);
+        }
+
+        let (api, caller, trace) = (Arc::clone(self), caller.clone(), trace.clone());
+        let parse = move || parse(Sender { api: &api, caller: &caller, trace: &trace }, body.text()?);
+        Box::pin(slow_work::run(true, parse)).await?
     }
 
     /// Refuses an unauthenticated connection.
@@ -152,9 +176,11 @@ async fn answer(
             return Ok(api.deny(&connection, &refusal));
         }
     };
-    if let Err(refusal) = connection.belongs_to(&caller.principal, &api.security) {
+    let (version, over_limit) =
+        (request.version(), connection.belongs_to(&caller.principal, &api.security).err());
+    if let Some(refusal) = over_limit.as_ref().filter(|_| !is_of_holder(&request)) {
         body::skip(request).await;
-        return Ok(api.refuse(&refusal));
+        return Ok(closing(api.refuse(refusal), version));
     }
     if is_of_web_page(request.headers()) || (api.is_local && monitor::is_rebound(request.headers())) {
         body::skip(request).await;
@@ -163,13 +189,31 @@ async fn answer(
     let verb = Verb::ALL.into_iter().find(|verb| verb.name() == name);
     let leader = api.backend.http_leader();
     let mut response = match verb.filter(|_| request.method() == Method::POST) {
-        Some(verb) => one(api, verb, caller, request).await,
+        Some(verb) => one(Arc::clone(&api), verb, caller, request).await,
         None => router.call(request).await?,
     };
     if let Some(leader) = leader.and_then(|addr| HeaderValue::from_str(&addr).ok()) {
         response.headers_mut().insert(LEADER, leader);
     }
-    Ok(response)
+    let is_surplus =
+        over_limit.is_some() || (response.status() == StatusCode::CONFLICT && api.waiters.is_crowded());
+    Ok(if is_surplus { closing(response, version) } else { response })
+}
+
+/// Whether a request extends or ends a claim. Overload refuses these last.
+fn is_of_holder(request: &Request) -> bool {
+    matches!(
+        request.uri().path(),
+        "/v1/renew" | "/v1/complete" | "/v1/release" | "/v1/http/end" | "/v1/http/release"
+    )
+}
+
+/// Frees an HTTP/1 connection after this response.
+fn closing(mut response: Response, version: Version) -> Response {
+    if version < Version::HTTP_2 {
+        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+    }
+    response
 }
 
 /// The header that names the node whose answers need less forwarding.
@@ -222,20 +266,23 @@ fn router(api: Arc<Api>) -> Router {
 
 /// Handles one call.
 async fn one(api: Arc<Api>, verb: Verb, caller: Identified, request: Request) -> Response {
-    let trace = TraceContext::of(request.headers());
+    let (trace, version) = (TraceContext::of(request.headers()), request.version());
+    let read = move |sender: Sender<'_>, text: &str| {
+        let env = &sender.api.env;
+        sender.read(verb.name(), text, |members| verb.read(members, &|| env.nonce(), env.clock.wall_ms()))
+    };
     let asked = async {
-        let body = api.room.read(request).await?;
-        let asked = Sender { api: &api, caller: &caller, trace: &trace }.read(
-            verb.name(),
-            body.text()?,
-            |members| verb.read(members, &|| api.env.nonce(), api.env.clock.wall_ms()),
-        )?;
+        let asked = api.parse(request, (&caller, &trace), read).await?;
         Ok((api.service()?, asked))
     };
     match asked.await {
         Ok((service, asked)) => {
-            let answer =
-                calls::answer(&api.as_caller(&*service, caller, trace), asked.request, asked.wait_ms).await;
+            let answer = calls::answer(
+                &api.as_caller(&*service, caller, trace, version),
+                asked.request,
+                asked.wait_ms,
+            )
+            .await;
             api.room.respond(status_codes::render(&answer, false))
         }
         Err(refusal) => api.refuse(&refusal),

@@ -1,18 +1,18 @@
 //! The port of the HTTP API: HTTP/1.1, and HTTP/2 by the TLS handshake or with prior knowledge.
 //!
-//! Contract: beyond the limit of connections, a new one gets an error and is closed; with TLS see [`super::connection_slots`]. Each
+//! Contract: beyond the limit of connections, a new one serves one call of a holder, or gets an error; see [`super::connection_slots`]. Each
 //! connection has at most 128 concurrent requests, and heads of at most 16 KiB; see [`super::timeouts`] for the time
 //! limits. A shutdown lets running requests finish.
 
 use super::body::Room;
 use super::connection_slots::{Connection, ConnectionSlots};
 use super::timeouts::{Requests, TimedStream};
-use super::{Api, Backend, answer, router, status_codes};
+use super::waiters::Waiters;
+use super::{Api, Backend, answer, router};
 use crate::telemetry::metrics::Metrics;
 use axum::Router;
 use axum::body::Body;
 use axum::http::Request;
-use hapax_core::{ErrorCode, Refusal};
 use hapax_host::env::Env;
 use hapax_host::listener::arrivals::{Arrival, Arrivals, PortLimits};
 use hapax_host::listener::next_connection;
@@ -28,21 +28,20 @@ use hyper_util::service::TowerToHyperService;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::AsyncWriteExt as _;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 /// The maximum number of concurrent requests on an HTTP/2 connection.
 const STREAMS_MAX: u32 = 128;
 /// The maximum size of a request's head, bytes.
 const HEAD_BYTES_MAX: u32 = 16 << 10;
-/// The maximum number of excess connections that are being refused with an answer; further ones are closed without one.
-const REFUSING_CONNECTIONS_MAX: usize = 64;
+/// How many connections beyond the limit are served at once. Further ones wait to be accepted.
+const SPARE_CONNECTIONS_MAX: usize = 64;
 /// The time limit for a TLS handshake.
 const TLS_HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(limits::HANDSHAKE_MS);
-/// The time limit for writing the refusal of a connection.
-const REFUSAL_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long such a connection may take to send its request.
+const SPARE_CONNECTION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The port of a node's HTTP API.
 pub struct Port {
@@ -67,6 +66,7 @@ impl Port {
             metrics,
             env,
             room,
+            waiters: Waiters::new(limits.connections),
             places: hapax_client::http_rules::SeenPlaces::default(),
             security,
             is_local,
@@ -112,9 +112,10 @@ async fn accept(
     mut stopped: watch::Receiver<bool>,
 ) {
     let slots = Arc::new(ConnectionSlots::new(limits.connections));
-    // The sockets without a connection slot are handshakes with TLS, and refusals without it.
-    let mut arrivals = Arrivals::new(limits.arrivals);
-    let refused = Arc::new(Semaphore::new(REFUSING_CONNECTIONS_MAX.min(limits.arrivals)));
+    // The sockets without a connection slot are handshakes with TLS, and spare connections.
+    let spare_count = SPARE_CONNECTIONS_MAX.min(limits.arrivals.div_ceil(4));
+    let mut arrivals = Arrivals::new(limits.arrivals - spare_count);
+    let spare = Arc::new(Semaphore::new(spare_count));
     let (router, gauge) = (router(Arc::clone(&api)), api.metrics.connections("api"));
     let mut open = JoinSet::new();
     while let Some((stream, from)) = next_connection(&listener, "api", stopped.wait_for(|it| *it)).await {
@@ -126,25 +127,21 @@ async fn accept(
         let (stopped, gauge, slots) = (stopped.clone(), gauge.clone(), Arc::clone(&slots));
         if api.security.tls().is_some() {
             let arrival = arrivals.take().await;
+            let spare = Arc::clone(&spare);
             open.spawn(async move {
                 gauge.inc();
-                secure((stream, from, arrival), api, router, &slots, stopped).await;
+                secure((stream, from, arrival), api, router, (&slots, spare), stopped).await;
                 gauge.dec();
             });
             continue;
         }
-        let Some(slot) = slots.try_take() else {
-            if let Ok(slot) = Arc::clone(&refused).try_acquire_owned() {
-                open.spawn(async move {
-                    refuse(stream).await;
-                    drop(slot);
-                });
-            }
-            continue;
+        let (slot, connection) = tokio::select! {
+            biased;
+            slot = slots.next_free() => (slot, Connection::new(from, None, slots.count)),
+            slot = Arc::clone(&spare).acquire_owned() => (slot.ok(), Connection::spare(from, None)),
         };
         open.spawn(async move {
             gauge.inc();
-            let connection = Connection::new(from, None, slots.count);
             serve(stream.into(), connection, api, router, stopped).await;
             gauge.dec();
             drop(slot);
@@ -159,7 +156,7 @@ async fn secure(
     (stream, from, arrival): (TcpStream, SocketAddr, Arrival),
     api: Arc<Api>,
     router: Router,
-    slots: &ConnectionSlots,
+    (slots, spare): (&ConnectionSlots, Arc<Semaphore>),
     stopped: watch::Receiver<bool>,
 ) {
     let handshake = async {
@@ -169,7 +166,12 @@ async fn secure(
     let admission = async {
         let stream = handshake.await?;
         let connection = Connection::new(from, stream.peer(), slots.count);
-        Some((slots.take(&connection).await?, stream, connection))
+        if let Some(slot) = slots.take(&connection).await {
+            return Some((slot, stream, connection));
+        }
+
+        let (connection, (_, never_needed)) = (Connection::spare(from, stream.peer()), oneshot::channel());
+        Some(((spare.acquire_owned().await.ok()?, never_needed), stream, connection))
     };
     let Some(((_slot, needed), stream, connection)) = arrival.admit(from.ip(), Box::pin(admission)).await
     else {
@@ -189,7 +191,7 @@ async fn serve(
     router: Router,
     mut stopped: watch::Receiver<bool>,
 ) {
-    let requests = Arc::new(Requests::default());
+    let (requests, is_spare) = (Arc::new(Requests::default()), connection.is_spare);
     let io = TokioIo::new(TimedStream::new(stream, Arc::clone(&requests)));
     let router = TowerToHyperService::new(router);
     let service = service_fn(move |request: Request<Incoming>| {
@@ -217,6 +219,7 @@ async fn serve(
     let ended = tokio::select! {
         ended = &mut connection => Some(ended),
         _ = is_stopped => None,
+        () = sleep(SPARE_CONNECTION_TIMEOUT), if is_spare => None,
     };
     let ended = match ended {
         Some(ended) => ended,
@@ -228,24 +231,4 @@ async fn serve(
     if let Err(error) = ended {
         tracing::debug!(%error, "a connection of the HTTP API ended early");
     }
-}
-
-/// Answers a connection for which there is no slot, whatever it requests.
-async fn refuse(mut stream: TcpStream) {
-    let text = "the node has reached its connection limit";
-    let body = status_codes::refuse(&Refusal::definite(ErrorCode::Overloaded, text)).text;
-    let head = format!(
-        "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/problem+json\r\nRetry-After: 1\r\n\
-         Connection: close\r\nContent-Length: {}\r\n\r\n",
-        body.len()
-    );
-    let sending = async {
-        stream.write_all(head.as_bytes()).await?;
-        stream.write_all(&body).await?;
-        stream.shutdown().await?;
-        // Closing with unread data would reset the connection, and the answer would be lost.
-        tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
-    };
-    // A client that does not read cannot be notified.
-    let _gone = timeout(REFUSAL_WRITE_TIMEOUT, sending).await;
 }

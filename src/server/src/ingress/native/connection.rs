@@ -505,7 +505,9 @@ impl<S: Service> Reader<'_, S> {
         let number = calls.last().map_or(0, |last| last.frame + 1);
         let allowed = self.within_rate(frame.calls.len());
         for (at, call) in frame.calls.into_iter().enumerate() {
-            let is_full = self.outbox.in_flight() + calls.len() >= self.shared.settings.calls_per_connection;
+            let limit = self.shared.settings.calls_per_connection;
+            let limit = if call.request.ask.is_of_holder() { limit + limit / 4 } else { limit };
+            let is_full = self.outbox.in_flight() + calls.len() >= limit;
             if at >= allowed || is_full {
                 let refusal =
                     if at >= allowed { refusals::over_rate() } else { refusals::over_calls_in_flight() };

@@ -32,6 +32,8 @@ pub struct Readings<'a> {
     pub clock_offset_ms: Option<i64>,
     /// How far log time is held behind the wall clocks, ms; `None` if it is not.
     pub time_held_ms: Option<u64>,
+    /// How far log time is ahead of the clocks, if it is far.
+    pub time_ahead_ms: Option<u64>,
     /// The 99th percentile of its log's recent syncs, ms.
     pub sync_p99_ms: Option<f64>,
     /// The same of each peer that reported it.

@@ -18,7 +18,7 @@ impl Latch {
     pub(super) fn new(kind: AlarmKind, section: &AnomalySection) -> Self {
         // A state ends as soon as two readings agree. Traffic comes and goes, so it needs a longer calm.
         let (minutes_to_begin, minutes_to_end) = match kind {
-            AlarmKind::InDoubt | AlarmKind::TimeHeld | AlarmKind::Stuck => (1, 2),
+            AlarmKind::InDoubt | AlarmKind::TimeHeld | AlarmKind::TimeAhead | AlarmKind::Stuck => (1, 2),
             AlarmKind::Clock => (2, 2),
             AlarmKind::ClockKeys => (1, section.calm_minutes),
             AlarmKind::HotKey | AlarmKind::Storm => (2, section.calm_minutes),

@@ -12,6 +12,9 @@ pub(super) fn symptoms(readings: &Readings<'_>, section: &AnomalySection) -> Vec
     {
         found.push(Symptom::new(AlarmKind::Clock, None, offset_ms as f64, 0));
     }
+    if let Some(ahead_ms) = readings.time_ahead_ms {
+        found.push(Symptom::new(AlarmKind::TimeAhead, None, ahead_ms as f64, 0));
+    }
     if let Some(held_ms) = readings.time_held_ms {
         found.push(Symptom::new(AlarmKind::TimeHeld, None, held_ms as f64, 0));
     }

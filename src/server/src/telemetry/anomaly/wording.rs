@@ -12,7 +12,11 @@ pub(super) fn unit(kind: AlarmKind) -> Unit {
     match kind {
         AlarmKind::HotKey | AlarmKind::Storm => Unit::PerMinute,
         AlarmKind::InDoubt => Unit::Claims,
-        AlarmKind::Clock | AlarmKind::TimeHeld | AlarmKind::SlowNode | AlarmKind::Stuck => Unit::Ms,
+        AlarmKind::Clock
+        | AlarmKind::TimeHeld
+        | AlarmKind::TimeAhead
+        | AlarmKind::SlowNode
+        | AlarmKind::Stuck => Unit::Ms,
         _ => Unit::Share,
     }
 }
@@ -38,6 +42,7 @@ pub(super) fn summary(kind: AlarmKind, now: f64, usual: Option<f64>) -> String {
         AlarmKind::Clock if now < 0.0 => format!("its clock is {} behind the quorum's", time(-now)),
         AlarmKind::Clock => format!("its clock is {} ahead of the quorum's", time(now)),
         AlarmKind::TimeHeld => format!("log time is held {} behind the clocks", time(now)),
+        AlarmKind::TimeAhead => format!("log time is {} ahead of the clocks", time(now)),
         AlarmKind::ClockKeys => format!("{} of new keys are the current time", percent(now)),
         AlarmKind::SlowNode => {
             format!(
@@ -163,6 +168,10 @@ pub(super) fn advice(symptom: &Symptom, node: &str) -> String {
         AlarmKind::TimeHeld => format!(
             "Log time did not follow a jump of the clocks, so leases and records last longer; nothing runs twice. Check \
              the clock of {node}, and if it is right, let log time catch up: `timedatectl status`"
+        ),
+        AlarmKind::TimeAhead => format!(
+            "The clocks were ahead, or are behind now. Leases keep their length, but dated claims are too old earlier. Check \
+             the clock of {node}, and if it is right, let log time fall back: `timedatectl status`"
         ),
         AlarmKind::ClockKeys => format!(
             "Two requests in one tick get the same key, and a retry gets a new one and runs twice. Make the client derive \

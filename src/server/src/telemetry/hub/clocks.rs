@@ -20,6 +20,16 @@ pub(super) fn held_ms(node: &Node) -> Option<u64> {
     node.replicas().running().iter().filter_map(|it| behind_ms(it)).max()
 }
 
+/// How far it is ahead of them, likewise.
+pub(super) fn ahead_ms(node: &Node) -> Option<u64> {
+    let replicas = node.replicas().running();
+    let led = replicas
+        .iter()
+        .map(|it| it.state())
+        .filter(|it| it.lead().is_some() && it.median_wall_ms().is_some());
+    led.filter_map(|it| it.ahead()).filter(|ahead| ahead.is_far()).map(|ahead| ahead.ms).max()
+}
+
 fn behind_ms(replica: &Replica) -> Option<u64> {
     let state = replica.state();
     state.lead()?;

@@ -212,6 +212,7 @@ impl Hub {
             doubts: &doubts::sums(&self.doubts.read(node)),
             clock_offset_ms: clocks::offset_ms(node),
             time_held_ms: clocks::held_ms(node),
+            time_ahead_ms: clocks::ahead_ms(node),
             sync_p99_ms: self.sync_p99_ms(node, syncs::COMPARED_MIN),
             peer_sync_p99_ms: &peer_sync_p99_ms,
         };

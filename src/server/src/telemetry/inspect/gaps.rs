@@ -3,13 +3,13 @@
 use crate::telemetry::hub::parts::StatePart;
 use crate::telemetry::report::{ClusterState, Condition, UndatedRow};
 use crate::text::times::utc;
-use hapax_core::LogTime;
+use hapax_core::WallTime;
 use hapax_core::regions::{GapSource, GapStatus, Prefix};
 use std::collections::BTreeMap;
 
 /// Adds the gaps to a state that has been judged without them. One that is not open is left out once `memory_ms` has passed.
 pub(super) fn add(state: &mut ClusterState, mut gaps: Vec<GapStatus>, memory_ms: u64) {
-    gaps.retain(|gap| gap.is_open || LogTime(gap.end_ms).after(memory_ms).0 > state.at_ms);
+    gaps.retain(|gap| gap.is_open || WallTime(gap.end_ms).after(memory_ms).0 > state.at_ms);
     state.gaps = gaps;
 
     let reason = gap_reason(state);

@@ -221,8 +221,14 @@ fn shard_row(
 
 /// The condition, and its reasons with the gravest first.
 fn judge(state: &ClusterState, nodes: &Nodes<'_>) -> (Condition, Vec<String>) {
-    let leaderless: Vec<u32> =
-        state.shards.iter().filter(|it| it.leader.is_none()).map(|it| it.shard).collect();
+    // This node may only lack a connection to a leader that others still hear.
+    let is_silent = |id: u64| nodes.iter().any(|(node, heard)| node.id.as_u64() == id && heard.part.is_err());
+    let is_led_unseen = |shard: u32| {
+        let mut replicas = nodes.iter().flat_map(|(_, heard)| heard.replicas());
+        replicas.any(|it| it.shard == shard && it.leader.is_some_and(is_silent))
+    };
+    let unled = state.shards.iter().filter(|it| it.leader.is_none() && !is_led_unseen(it.shard));
+    let leaderless: Vec<u32> = unled.map(|it| it.shard).collect();
     let mut reasons = match leaderless[..] {
         [] => Vec::new(),
         [shard] => vec![format!("shard {shard} has no leader")],

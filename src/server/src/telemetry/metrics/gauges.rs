@@ -59,7 +59,7 @@ pub fn of_node(node: &Node) -> Families {
     let changes = float(*node.table_changes().borrow());
     let help = "Counts the leader changes that this node's replicas have seen.";
     families.single(Kind::Counter, "hapax_leader_changes_total", help, changes);
-    let bytes = float(node.context().records.size_bytes());
+    let bytes = float(node.context().records.last_size_bytes());
     let engine = vec![("engine", node.context().engine.to_owned())];
     let help = "Shows the size of the record store on disk, in bytes.";
     families.labelled(Kind::Gauge, "hapax_engine_size_bytes", help, std::iter::once((engine, bytes)));

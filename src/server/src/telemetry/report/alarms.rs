@@ -33,6 +33,8 @@ pub enum AlarmKind {
     Clock,
     /// Log time does not follow a jump of the wall clocks.
     TimeHeld,
+    /// Log time is ahead of the wall clocks.
+    TimeAhead,
     /// Keys are the current Unix time.
     ClockKeys,
     /// A node's log syncs much more slowly than its peers'.
@@ -56,7 +58,7 @@ pub enum AlarmKind {
 
 impl AlarmKind {
     /// All kinds that this version raises.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 22] = [
         Self::Mismatch,
         Self::Duplicates,
         Self::NoDuplicates,
@@ -70,6 +72,7 @@ impl AlarmKind {
         Self::InDoubt,
         Self::Clock,
         Self::TimeHeld,
+        Self::TimeAhead,
         Self::ClockKeys,
         Self::SlowNode,
         Self::Refused,
@@ -83,7 +86,7 @@ impl AlarmKind {
     /// Whether it is about a node, not about a tenant and an operation.
     #[must_use]
     pub fn is_about_node(self) -> bool {
-        matches!(self, Self::Clock | Self::TimeHeld | Self::SlowNode)
+        matches!(self, Self::Clock | Self::TimeHeld | Self::TimeAhead | Self::SlowNode)
     }
 
     /// The stable name.
@@ -103,6 +106,7 @@ impl AlarmKind {
             Self::InDoubt => "in_doubt",
             Self::Clock => "clock",
             Self::TimeHeld => "time_held",
+            Self::TimeAhead => "time_ahead",
             Self::ClockKeys => "clock_keys",
             Self::SlowNode => "slow_node",
             Self::Refused => "refused",

@@ -173,11 +173,16 @@ impl ShardRecords {
 
     /// Reports that everything up to `written` is on disk, and recorded in the durable positions.
     pub(in crate::records) fn set_durable(&self, written: Written) {
+        let is_current = |state: &super::State| state.generation == written.generation;
+        let space =
+            Some(self.state.lock()).filter(|state| is_current(state)).map(|state| Arc::clone(&state.space));
+        // It takes a lock that the engine holds while it syncs, and readers of the state must not wait for the disk.
+        space.inspect(|space| space.reclaim_before(written.time));
+
         let state = self.state.lock();
-        if state.generation != written.generation {
+        if !is_current(&state) {
             return;
         }
-        state.space.reclaim_before(written.time);
         self.durable.send_modify(|durable| {
             (durable.sequence, durable.position, durable.time) =
                 (written.sequence, written.position, written.time);

@@ -503,6 +503,7 @@ impl ShardRecords {
         let open = self.state.lock().generation;
         let counted = self.shared.let_count((self.id, generation), by, Some(open));
         let replaced = self.shared.check_fatal(counted)?;
+        loaded.space.reclaim_before(loaded.applied.time);
         *side = WriterSide { job: None, doubtful: loaded.doubt.addresses() };
         let old = {
             let mut state = self.state.lock();
@@ -514,7 +515,6 @@ impl ShardRecords {
                 (sequence, old.flush_wanted, sequence);
             state.overlay.follow(&old.overlay);
             state.follow_quotas(&old);
-            state.space.reclaim_before(state.applied.time);
             let AppliedMeta { position, time, .. } = state.applied;
             self.durable.send_modify(|durable| {
                 (durable.sequence, durable.position, durable.time) = (sequence, position, time);

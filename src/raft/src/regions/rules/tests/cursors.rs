@@ -1,14 +1,14 @@
 //! When the progress of feeds counts.
 
 use crate::regions::rules::{FeedCursors, WantedFeeds};
-use hapax_core::LogTime;
+use hapax_core::WallTime;
 use hapax_wire::region::{Cursor, FeedEnd};
 
 const TWO: WantedFeeds = WantedFeeds { copy: 5, shards: 2 };
 
 fn commit(cursors: &mut FeedCursors, shard: u32, index: u64, sealed: u64) {
     let end = FeedEnd { held_ms: 1, sealed };
-    cursors.commit(shard, Cursor { index, ..Cursor::default() }, Some(end), LogTime(index * 10));
+    cursors.commit(shard, Cursor { index, ..Cursor::default() }, Some(end), WallTime(index * 10));
 }
 
 fn save(cursors: &mut FeedCursors) {
@@ -21,14 +21,14 @@ fn the_slowest_feed_is_the_progress() {
     let mut cursors = FeedCursors::resume(TWO, None);
     commit(&mut cursors, 0, 7, 3);
     save(&mut cursors);
-    assert_eq!((cursors.progress().sealed, cursors.progress().reached), (0, LogTime::ZERO));
+    assert_eq!((cursors.progress().sealed, cursors.progress().reached), (0, WallTime::ZERO));
 
-    cursors.commit(1, Cursor { index: 2, ..Cursor::default() }, None, LogTime(20));
-    assert_eq!(cursors.progress().reached, LogTime::ZERO, "that batch was not the last");
+    cursors.commit(1, Cursor { index: 2, ..Cursor::default() }, None, WallTime(20));
+    assert_eq!(cursors.progress().reached, WallTime::ZERO, "that batch was not the last");
 
     commit(&mut cursors, 1, 4, 1);
     save(&mut cursors);
-    assert_eq!((cursors.progress().sealed, cursors.progress().reached), (1, LogTime(41)));
+    assert_eq!((cursors.progress().sealed, cursors.progress().reached), (1, WallTime(41)));
 }
 
 #[test]

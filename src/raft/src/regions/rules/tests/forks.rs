@@ -4,10 +4,10 @@ use crate::regions::rules::fork::{Fork, fork, may_send_leftovers, passed_index, 
 use crate::regions::rules::{FeedCursors, WantedFeeds};
 use hapax_core::regions::{Duty, Extension};
 use hapax_core::split::{DropCursor, Phase, Scan, Slice, Split};
-use hapax_core::{Address, Key, LogTime, Operation, Tenant, Token};
+use hapax_core::{Address, Key, Operation, Tenant, Token, WallTime};
 use hapax_wire::region::{self, Cursor, FeedEnd};
 
-const SEEDED: LogTime = LogTime(7);
+const SEEDED: WallTime = WallTime(7);
 const SEAL: u64 = 100;
 
 fn slice(shard: u32, modulus: u32) -> Slice {
@@ -36,7 +36,7 @@ fn leftovers_go_only_to_a_standby_that_can_take_them() {
     };
     let (home, given) = (Duty::Home(Extension::default()), slice(3, 4));
 
-    let cases = [(home, false), (home, true), (Duty::Standby(LogTime(1)), false)];
+    let cases = [(home, false), (home, true), (Duty::Standby(WallTime(1)), false)];
     let sends =
         |of| cases.map(|(duty, is_unmerged)| may_send_leftovers(duty, is_unmerged, given, &record_in(of)));
     assert_eq!(sends(given), [true, false, false]);
@@ -71,7 +71,7 @@ fn any_other_feed_forks_into_scans_from_its_position() {
         (at(SEAL - 1), Phase::Whole),
         (at(0), Phase::Sealed),
         (scanning, Phase::Sealed),
-        (Cursor { seeded: LogTime(3), ..at(SEAL) }, Phase::Sealed),
+        (Cursor { seeded: WallTime(3), ..at(SEAL) }, Phase::Sealed),
     ];
     for (cursor, phase) in cases {
         let Fork::Feeds(feeds) = after_seal(&cursor, phase) else { panic!("{cursor:?}") };
@@ -88,7 +88,7 @@ fn a_feed_for_less_than_the_shard_has_shows_a_copy_unless_that_is_known() {
     assert_eq!(fork(slice(1, 4), &at(SEAL), slice(1, 2), None, SEEDED), Fork::SetBack);
 
     let joined = Cursor { seeded: SEEDED, slice: Some(slice(1, 2)), ..Cursor::default() };
-    assert_eq!(fork(slice(1, 4), &at(SEAL), slice(1, 2), None, LogTime(9)), Fork::Feeds(vec![joined]));
+    assert_eq!(fork(slice(1, 4), &at(SEAL), slice(1, 2), None, WallTime(9)), Fork::Feeds(vec![joined]));
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn both_halves_must_come_to_a_seal_and_are_saved() {
     const TWO: WantedFeeds = WantedFeeds { copy: 5, shards: 2 };
     let mut cursors = FeedCursors::resume(TWO, None);
     let seal = |cursors: &mut FeedCursors, shard, sealed| {
-        cursors.commit(shard, at(9), Some(FeedEnd { held_ms: 0, sealed }), LogTime(1));
+        cursors.commit(shard, at(9), Some(FeedEnd { held_ms: 0, sealed }), WallTime(1));
         let save = cursors.begin_save();
         let saved = save.cursors.clone();
         cursors.end_save(save);

@@ -7,7 +7,7 @@ use crate::regions::rules::ledger::Ledger;
 use crate::regions::rules::plan::step;
 use crate::regions::rules::{Event, Known};
 use hapax_core::regions::{Duty, Extension, Prefix, RouteSettings, RouteTable, Side};
-use hapax_core::{LogTime, Token};
+use hapax_core::{Token, WallTime};
 use std::collections::BTreeMap;
 
 const SEEDS: u64 = 120;
@@ -219,7 +219,7 @@ fn a_standby_replays_only_with_a_fresh_copy_and_nothing_to_ship() {
     world.until(|world| world.serves(US, ACME) && replays(world, EU));
     let entry = world.entry(EU, ACME);
     entry.shipped = entry.stood - 1;
-    assert_eq!(world.members[EU].ledger.table().routes[0].duty, Duty::Standby(LogTime::ZERO));
+    assert_eq!(world.members[EU].ledger.table().routes[0].duty, Duty::Standby(WallTime::ZERO));
 }
 
 #[test]
@@ -230,7 +230,7 @@ fn a_standby_that_lags_beyond_grace_drops_its_copy_only_beside_a_home() {
     world.run(30_000);
     let entry = world.entry(US, ACME);
     assert!(entry.copy.must_empty && entry.feeds().is_none() && entry.phase == Phase::Standby);
-    assert_eq!((entry.copy.number, entry.copy.drained, entry.copy.reached), (1, 0, LogTime::ZERO));
+    assert_eq!((entry.copy.number, entry.copy.drained, entry.copy.reached), (1, 0, WallTime::ZERO));
     world.heal();
     world.until(|world| world.in_shard(US, ACME).unwrap().duty == Duty::Emptying);
 }
@@ -258,7 +258,7 @@ fn a_standby_serves_only_once_its_first_copy_is_whole() {
 #[test]
 fn a_copy_is_reported_whole_only_once_a_restart_would_know_that() {
     let mut entry = with_witness().entry(US, ACME).clone();
-    let fed = FeedProgress { copy: entry.copy.number, sealed: 0, reached: LogTime(u64::MAX) };
+    let fed = FeedProgress { copy: entry.copy.number, sealed: 0, reached: WallTime(u64::MAX) };
     let known = KnownRoute { fed: Some(fed), ..KnownRoute::default() };
     let lags = [true, false].map(|is_partial| {
         entry.copy.is_partial = is_partial;
@@ -320,10 +320,10 @@ fn the_last_home_takes_the_route_back_also_after_more_than_the_grace() {
 fn the_ledger_has_its_golden_bytes() {
     let mut world = with_witness();
     let (held, gap) = (
-        Extension { generation: 2, horizon: LogTime(3), ceiling: Token::from(4) },
+        Extension { generation: 2, horizon: WallTime(3), ceiling: Token::from(4) },
         Extension::default().gap(5),
     );
-    let mut entry = Entry::new(world.entry(US, ACME).route.clone(), Some(Side::Second), held, LogTime(6));
+    let mut entry = Entry::new(world.entry(US, ACME).route.clone(), Some(Side::Second), held, WallTime(6));
     (entry.phase, entry.gap, entry.stood, entry.must_clear) = (Phase::Home(held), Some(gap), 2, true);
     let ledger =
         Ledger { origin: 7, version: 8, floor: Token::from(9), entries: vec![entry], ..Ledger::default() };
@@ -392,7 +392,7 @@ fn a_loss_from_before_the_route_has_the_floor_of_its_epoch_and_is_noted_once() {
     let mut world = World::without_routes([0; 3]);
     world.members[EU].next_token = (1 << 56) + (1 << 50);
     world.add_route(ACME, EU, true);
-    let at = hapax_core::LogTime(world.now_ms - 600_000);
+    let at = hapax_core::WallTime(world.now_ms - 600_000);
     let seeded = Event::SourceSeeded { id: ACME, at, position: world.members[EU].next_token.into() };
     for _copy in 0..2 {
         world.apply(US, seeded.clone()).unwrap();

@@ -6,7 +6,7 @@ use crate::regions::rules::invariants::check;
 use crate::regions::rules::ledger::Ledger;
 use crate::regions::rules::{Event, Known, apply};
 use hapax_core::regions::Extension;
-use hapax_core::{LogTime, Token};
+use hapax_core::{Token, WallTime};
 
 /// The step in which a failover makes us home.
 fn failover() -> (Ledger, Ledger, Known) {
@@ -29,7 +29,7 @@ type Spoil = fn(&mut Ledger, &mut Ledger, &mut Known);
 fn a_wrong_failover_is_found() {
     let cases: [(&str, Spoil); 12] = [
         ("the version rises", |before, after, _| after.version = before.version),
-        ("rule 1: a home has stored", |_, after, _| after.entries[0].vote.accepted[1].horizon = LogTime(1)),
+        ("rule 1: a home has stored", |_, after, _| after.entries[0].vote.accepted[1].horizon = WallTime(1)),
         ("rule 2: only a candidate", |before, _, _| before.entries[0].phase = Phase::Standby),
         ("rule 3: no promise falls", |before, _, _| before.entries[0].vote.promised = 9),
         ("rule 4: no extension falls", |_, after, _| {
@@ -37,7 +37,7 @@ fn a_wrong_failover_is_found() {
         }),
         ("rule 4: lost votes stay", |before, _, _| before.entries[0].has_lost_votes = true),
         ("rule 6: a failover waits", |_, after, known| {
-            known.now = LogTime(after.entries[0].gap.unwrap().end.0 - 1)
+            known.now = WallTime(after.entries[0].gap.unwrap().end.0 - 1)
         }),
         ("rule 6: a handover", |before, _, _| {
             before.entries[0].phase = Phase::Candidate { cause: Cause::Handover, has_promise: true };

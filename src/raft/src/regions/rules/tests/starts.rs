@@ -4,7 +4,7 @@ use super::world::{ACME, AP, EU, SKEW_MS, Snapshot, US, World};
 use crate::regions::rules::entry::Cause;
 use crate::regions::rules::{Event, Phase, Sender};
 use hapax_core::regions::Side;
-use hapax_core::{LogTime, Token};
+use hapax_core::{Token, WallTime};
 use hapax_wire::region::Ballot;
 
 fn for_each_seed(seeds: u64, history: fn(World)) {
@@ -196,7 +196,7 @@ fn a_restart_of_a_voter_within_the_horizon_opens_no_gap_then_or_later() {
 #[test]
 fn a_start_of_the_witness_with_a_wrong_clock_does_not_put_off_a_failover() {
     let mut world = World::new(true, [0; 3]);
-    world.entry(AP, ACME).note_start(LogTime(1 << 40));
+    world.entry(AP, ACME).note_start(WallTime(1 << 40));
     world.apply(AP, Event::Tick).unwrap();
     world.isolate(EU);
     assert!(world.until(|world| world.serves(US, ACME)) <= 15_000);
@@ -247,7 +247,7 @@ fn the_gap_of_a_start_covers_the_tokens_of_a_turn_that_the_region_hears_of_later
 
 #[test]
 fn a_copy_that_is_recovered_before_it_is_found_out_leaves_a_lasting_gap() {
-    let recovered = Event::Started { origin: 7, meta_seeded: LogTime(1) };
+    let recovered = Event::Started { origin: 7, meta_seeded: WallTime(1) };
     for trace in ["the ledger", "a shard", "the start itself"] {
         let mut world = World::new(true, [0; 3]);
         world.members[EU].ledger.origin = 5;

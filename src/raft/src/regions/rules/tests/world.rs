@@ -9,7 +9,7 @@ use crate::regions::rules::{
     Event, FeedCursors, Known, KnownRoute, LastReport, SavedCursors, Sender, WantedFeeds, apply,
 };
 use hapax_core::regions::{Admission, Duty, Prefix, Route, RouteSettings, RouteTable, ShardRoute, Side};
-use hapax_core::{LogTime, Refusal, Token};
+use hapax_core::{Refusal, Token, WallTime};
 use hapax_wire::region::{Ballot, Cursor, FeedEnd, Join, Report};
 use std::collections::BTreeMap;
 
@@ -40,7 +40,7 @@ pub(super) struct Member {
     /// By route: its shard has the other region's grants up to this token.
     copied: BTreeMap<u64, u64>,
     /// The last loss that its feed has shown.
-    seeded: Option<LogTime>,
+    seeded: Option<WallTime>,
     /// The last grant of acme that was lost when it was set back.
     lost: Option<Grant>,
     /// The other region had the grants below this token by then.
@@ -63,12 +63,12 @@ pub(super) struct Grant {
     generation: u64,
     token: u64,
     /// By the clock of its region.
-    at: LogTime,
+    at: WallTime,
 }
 
 enum Message {
     Ballot { generation: u64, ballot: Ballot },
-    Voted(Report, Option<LogTime>),
+    Voted(Report, Option<WallTime>),
 }
 
 struct Letter {
@@ -150,7 +150,7 @@ impl World {
             has_listened: starts.all(|began| began.after(LISTEN_MS) <= self.clock(member)),
             format: hapax_core::command::FORMAT,
             next_token: Token::from(own.next_token),
-            data_seeded: LogTime::ZERO,
+            data_seeded: WallTime::ZERO,
             memory_ms: 3_600_000,
             enrolled: own.table.routes.iter().map(|it| it.route.id).collect(),
             routes: own.heard.clone(),
@@ -196,7 +196,7 @@ impl World {
         }
         own.heard.entry(ACME).or_default().unchecked_since = Some(now);
         self.letters.retain(|it| it.to != member || matches!(it.message, Message::Ballot { .. }));
-        self.apply(member, Event::Started { origin: 0, meta_seeded: LogTime::ZERO }).unwrap();
+        self.apply(member, Event::Started { origin: 0, meta_seeded: WallTime::ZERO }).unwrap();
     }
 
     /// A copy of a member's disks.
@@ -243,8 +243,8 @@ impl World {
         self.grants.get(&id).into_iter().flatten().filter(|it| it.region == member).count() as u64
     }
 
-    pub(super) fn clock(&self, member: usize) -> LogTime {
-        LogTime(self.now_ms + self.members[member].ahead_ms)
+    pub(super) fn clock(&self, member: usize) -> WallTime {
+        WallTime(self.now_ms + self.members[member].ahead_ms)
     }
 
     /// A number below `bound`.

@@ -17,6 +17,8 @@ use tokio::time::Instant;
 
 /// Backoff after an entry that was not applied, before one is proposed only to advance log time.
 const TICK_BACKOFF: Duration = Duration::from_millis(20);
+/// A lane whose oldest command has waited for longer takes no new claims.
+const QUEUE_DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// An entry that is not applied yet.
 #[derive(Debug)]
@@ -48,7 +50,7 @@ impl Scheduler {
         self.is_tick_wanted = true;
     }
 
-    /// Queues a command in its lane, unless a quota or a full disk refuses it.
+    /// Queues a command in its lane, unless a quota, a full disk or overload refuses it.
     pub(super) fn enqueue(&mut self, id: CallId, found: Option<&Record>, now: &Now<'_>) {
         let Some(waiting) = self.calls.get(id) else { return };
         let Work::Command { command, quota } = &waiting.call.work else { return };
@@ -59,17 +61,42 @@ impl Scheduler {
             {
                 return self.refuse(id, refusal);
             }
+            if waiting.call.purpose() == Purpose::Begin && self.is_backed_up(lane, now.at) {
+                return self.refuse(id, refusals::overloaded("claims wait too long in the shard's queue"));
+            }
             if !quota.is_none()
-                && let Some(reply) = now.replica.refuse_by_quota(command, found, *quota)
+                && let Some(reply) = now.replica.refuse_by_quota(
+                    command,
+                    found,
+                    *quota,
+                    self.calls.pending_claims(&command.address),
+                )
             {
                 return self.answer(id, Answer { reply, witness: None }, Facts::default());
             }
         }
-        self.ready.push(lane, id);
+
+        let mut is_first_on_address = false;
         if let Some(address) = waiting.call.ordered_address() {
-            self.lines.of(address).commands += 1;
+            let line = self.lines.of(address);
+            is_first_on_address = line.commands == 0;
+            line.commands += 1;
+        }
+
+        // A holder whose renewal waits behind new claims loses its lease.
+        if is_first_on_address && waiting.call.purpose() == Purpose::End && !waiting.call.is_of_cluster() {
+            self.ready.push_urgent(lane, id);
+        } else {
+            self.ready.push(lane, id);
         }
         self.calls.set_stage(id, Stage::Queued);
+    }
+
+    /// Whether a lane has more than the next entry takes, and has been waiting for long. More claims would only wait for their deadline.
+    fn is_backed_up(&self, lane: &[u8], now: Instant) -> bool {
+        let oldest = || self.calls.get(*self.ready.oldest_of(lane)?);
+        self.ready.len() > self.limits.entry_commands
+            && oldest().is_some_and(|it| now.saturating_duration_since(it.call.arrived) > QUEUE_DELAY_MAX)
     }
 
     /// Proposes as many entries as the pipeline has room for.
@@ -283,9 +310,13 @@ impl Scheduler {
                     self.calls.set_stage(id, Stage::New);
                     waiters.push(id);
                 }
-                // Log time may be behind the wall clock, by which a later home may have granted this token.
-                Some(Reply::Fenced | Reply::Conflict)
+                // After the horizon, a later home may have granted this token.
+                Some(reply)
                     if waiting.call.is_complete()
+                        && !matches!(
+                            reply,
+                            Reply::Completed(_) | Reply::AlreadyCompleted | Reply::Error(_)
+                        )
                         && let Admission::OnlyComplete(refusal) | Admission::Nothing(refusal) =
                             now.admission(&waiting.call) =>
                 {

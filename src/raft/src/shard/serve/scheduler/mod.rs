@@ -141,9 +141,14 @@ pub trait ReplicaView {
     fn must_apply(&self, _: &Command) -> bool {
         false
     }
-    /// The reply to a claim that a quota refuses; `None` if it is within its quota.
-    fn refuse_by_quota(&self, command: &Command, found: Option<&Record>, quota: QuotaLimits)
-    -> Option<Reply>;
+    /// The reply to a claim that a quota refuses; `None` if it is within its quota, after the `pending` claims before it.
+    fn refuse_by_quota(
+        &self,
+        command: &Command,
+        found: Option<&Record>,
+        quota: QuotaLimits,
+        pending: u64,
+    ) -> Option<Reply>;
     /// Whether the log and the record store have space for calls of this class.
     ///
     /// # Errors
@@ -180,7 +185,7 @@ impl Now<'_> {
         }
     }
 
-    /// Whether the routes let a call be served. Apply checks a command again, but has no wall clock.
+    /// Whether the routes let a call be served. Apply checks a command again, but not against the horizon.
     fn admission(&self, call: &QueuedCall) -> Admission {
         match call.address().map(|address| self.replica.admission(address, self.stamp())) {
             None | Some(Admission::All) => Admission::All,

@@ -2,9 +2,9 @@
 
 use crate::base::client_usage::Used;
 use crate::base::served;
-use crate::shard::serve::call::QueuedCall;
-use hapax_core::Answer;
+use crate::shard::serve::call::{QueuedCall, Work};
 use hapax_core::facts::Facts;
+use hapax_core::{Address, Answer};
 use slab::Slab;
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashMap};
@@ -48,22 +48,26 @@ impl Stage {
     }
 }
 
-/// How many calls each tenant has in the shard's queue.
+/// How many calls each name has.
 #[derive(Default)]
-struct Tenants(HashMap<Box<[u8]>, usize>);
+struct Counts(HashMap<Box<[u8]>, usize>);
 
-impl Tenants {
-    fn add(&mut self, tenant: &[u8]) {
-        match self.0.get_mut(tenant) {
+impl Counts {
+    fn of(&self, name: &[u8]) -> usize {
+        self.0.get(name).copied().unwrap_or(0)
+    }
+
+    fn add(&mut self, name: &[u8]) {
+        match self.0.get_mut(name) {
             Some(count) => *count += 1,
-            None => drop(self.0.insert(tenant.into(), 1)),
+            None => drop(self.0.insert(name.into(), 1)),
         }
     }
 
-    fn subtract(&mut self, tenant: &[u8]) {
-        match self.0.get_mut(tenant) {
+    fn subtract(&mut self, name: &[u8]) {
+        match self.0.get_mut(name) {
             Some(count @ 2..) => *count -= 1,
-            _ => drop(self.0.remove(tenant)),
+            _ => drop(self.0.remove(name)),
         }
     }
 }
@@ -88,6 +92,13 @@ impl Waiting {
     #[must_use]
     pub fn stage(&self) -> &Stage {
         &self.stage
+    }
+
+    /// The tenant and operation whose quota it is about to use.
+    fn pending_under(&self) -> Option<&[u8]> {
+        let Work::Command { command, quota } = &self.call.work else { return None };
+        let is_pending = !quota.is_none() && matches!(self.stage, Stage::Queued | Stage::Proposed(_));
+        (is_pending && self.call.is_claim()).then(|| command.address.pair_bytes())
     }
 
     /// Counts the time up to `now` in its stage.
@@ -129,7 +140,10 @@ pub struct Calls {
     now: Option<Instant>,
     for_holder: usize,
     proposed: usize,
-    tenants: Tenants,
+    /// The calls in the shard's queue, by tenant.
+    tenants: Counts,
+    /// The claims under a quota that are queued or proposed, by tenant and operation.
+    pending: Counts,
     /// The calls of this node that wait for a holder, over all shards.
     node_waiters: Arc<AtomicUsize>,
 }
@@ -145,7 +159,8 @@ impl Calls {
             now: None,
             for_holder: 0,
             proposed: 0,
-            tenants: Tenants::default(),
+            tenants: Counts::default(),
+            pending: Counts::default(),
             node_waiters,
         }
     }
@@ -217,7 +232,9 @@ impl Calls {
             // After a wait, the caller may be about to give up.
             waiting.call.drop_mark();
         }
+        waiting.pending_under().into_iter().for_each(|pair| self.pending.subtract(pair));
         let left = std::mem::replace(&mut waiting.stage, stage);
+        waiting.pending_under().into_iter().for_each(|pair| self.pending.add(pair));
         match (left.is_queued(), waiting.stage.is_queued()) {
             (true, false) => self.tenants.subtract(waiting.call.tenant()),
             (false, true) => self.tenants.add(waiting.call.tenant()),
@@ -237,6 +254,7 @@ impl Calls {
         let mut waiting = self.calls.remove(id.slot);
         self.now.into_iter().for_each(|now| waiting.lap(now));
         self.count(&waiting.stage, -1);
+        waiting.pending_under().into_iter().for_each(|pair| self.pending.subtract(pair));
         if waiting.stage.is_queued() {
             self.tenants.subtract(waiting.call.tenant());
         }
@@ -281,7 +299,13 @@ impl Calls {
     /// Those of one tenant.
     #[must_use]
     pub fn queued_of(&self, tenant: &[u8]) -> usize {
-        self.tenants.0.get(tenant).copied().unwrap_or(0)
+        self.tenants.of(tenant)
+    }
+
+    /// The claims under the quota of an address that are queued or proposed.
+    #[must_use]
+    pub fn pending_claims(&self, address: &Address) -> u64 {
+        self.pending.of(address.pair_bytes()) as u64
     }
 
     fn count(&mut self, stage: &Stage, change: isize) {

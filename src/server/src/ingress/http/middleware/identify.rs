@@ -3,13 +3,11 @@
 use super::bodies::{self, HttpClaim};
 use crate::ingress::http::body::Text;
 use crate::ingress::http::shared_fields;
+use crate::ingress::http::slow_work::{self, INLINE_BYTES_MAX};
 use axum::http::request::Parts;
 use hapax_client::http_rules::remote::Keyed;
 use hapax_client::http_rules::{Problem, Route};
-use hapax_core::{ErrorCode, Refusal};
-
-/// A larger request, and any that is compressed, is identified on another thread: parsing it takes milliseconds.
-const INLINE_BYTES_MAX: usize = 16 << 10;
+use hapax_core::Refusal;
 
 /// What the route has made of a request, that route, and the request's head.
 pub(super) type Identified = (Result<Option<Keyed>, Problem>, Route, Parts);
@@ -35,18 +33,5 @@ pub(super) async fn identify(
         let verified = now_ms.map_or(Ok(()), |now_ms| route.verify(&request, &body, now_ms));
         (verified.and_then(|()| route.keyed(&request, &body, found)), route, request)
     };
-    let identified = if is_slow { aside(identify).await } else { Some(identify()) };
-    identified.map(Ok).ok_or_else(|| Refusal::definite(ErrorCode::Unavailable, "the node is stopping"))
-}
-
-/// Runs slow work on another thread. Few at a time: the replicas need those threads and the processor too, and a parsed
-/// body takes many times its size.
-async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
-    static SLOTS: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(4);
-    let slot = SLOTS.acquire().await.ok()?;
-    hapax_host::env::aside(move || {
-        let _until_done = slot;
-        work()
-    })
-    .await
+    slow_work::run(is_slow, identify).await.map(Ok)
 }

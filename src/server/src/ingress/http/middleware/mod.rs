@@ -164,13 +164,13 @@ impl Calls for Cluster<'_> {
 
 /// Handles one call.
 pub(super) async fn serve(api: Arc<Api>, call: Call, caller: Identified, request: Request) -> Response {
-    let trace = TraceContext::of(request.headers());
+    let (trace, version) = (TraceContext::of(request.headers()), request.version());
     let served = async {
         let body = api.room.read_up_to(request, CALL_BYTES_MAX).await?;
         let sender = Sender { api: &api, caller: &caller, trace: &trace };
         let service = api.service()?;
         let mut cluster = Cluster {
-            line: api.as_caller(&*service, caller.clone(), trace.clone()),
+            line: api.as_caller(&*service, caller.clone(), trace.clone(), version),
             sender,
             env: &api.env,
             backend: &*api.backend,

@@ -122,6 +122,7 @@ async fn start_with(fake: Option<Arc<Fake>>, slots: usize) -> (Port, SocketAddr)
         metrics,
         env: Env::real(),
         room: Room::new(),
+        waiters: super::super::Waiters::new(slots),
         security: Security::open(),
         is_local: true,
     };
@@ -229,6 +230,7 @@ async fn a_call_outlasts_a_hand_over_unless_it_was_overtaken_but_not_an_election
         let (fake, security) =
             (Fake { leaderless: Mutex::new(leaderless.into()), ..Fake::default() }, Security::open());
         let line = calls::Line {
+            waiters: None,
             service: &fake,
             caller: Identified::default(),
             security: &security,
@@ -276,14 +278,14 @@ async fn a_connection_without_a_place_is_refused() {
     let mut idle = TcpStream::connect(address).await.unwrap();
     idle.write_all(b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
     assert!(idle.read_u8().await.is_ok());
-    let health = request("GET /healthz", "", "");
-    let refused = exchange(address, &health).await;
+    let call = request("POST /v1/claim", JSON, "{}");
+    let refused = exchange(address, &call).await;
     assert!(
         refused.starts_with("HTTP/1.1 503 ") && refused.contains("\"reply\":\"overloaded\""),
         "{refused}"
     );
     drop(idle);
-    let served = async { while !exchange(address, &health).await.starts_with("HTTP/1.1 200 ") {} };
+    let served = async { while exchange(address, &call).await.starts_with("HTTP/1.1 503 ") {} };
     timeout(TEST_TIMEOUT, served).await.expect("the slot is free again");
 }
 

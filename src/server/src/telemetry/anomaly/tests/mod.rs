@@ -171,6 +171,7 @@ impl Rig {
                 balances: &self.balance.end_minute(&self.running),
                 clock_offset_ms: self.clock_offset_ms,
                 time_held_ms: self.time_held_ms,
+                time_ahead_ms: None,
                 sync_p99_ms: self.sync_p99_ms.0,
                 peer_sync_p99_ms: &self.sync_p99_ms.1,
             };

@@ -1,12 +1,29 @@
-//! Records that leave a shard whose log time is behind the wall clocks, or enter one whose log time is ahead.
+//! Converts between log time and wall time: single times, and the records that leave or enter a shard.
 //!
-//! The first dates its deadlines in the past, and any other would end them early by its lag. The second would end all that it gets early.
+//! A shard that is behind dates its deadlines in the past, and any other would end them early by its lag. One that is ahead would end
+//! all that it gets early.
 //!
-//! Contract: no deadline moves back, and none comes before the moment at which the shard itself would reach it. The times of past
-//! events stay, unless a deadline or the age of a doubt counts from them.
+//! Contract: no deadline of a record moves back, and none comes before the moment at which the shard itself would reach it. The times
+//! of past events stay, unless a deadline or the age of a doubt counts from them.
 
-use super::{Record, State};
-use crate::time::LogTime;
+use crate::record::{Record, State};
+use crate::time::{LogTime, WallTime};
+
+impl LogTime {
+    /// The same number. It is too early by the shard's [`Lag`], or too late by its [`Ahead`]: the caller must be safe either way.
+    #[must_use]
+    pub fn as_wall_time(self) -> WallTime {
+        WallTime(self.0)
+    }
+}
+
+impl WallTime {
+    /// The same number. It is too late by the shard's [`Lag`], or too early by its [`Ahead`]: the caller must be safe either way.
+    #[must_use]
+    pub fn as_log_time(self) -> LogTime {
+        LogTime(self.0)
+    }
+}
 
 /// How far a shard's log time is behind the wall clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -21,6 +38,18 @@ impl Lag {
     /// Log time that trails by less is not held: elections and slow answers cost that much, and slewing makes it up.
     pub const HELD_MIN_MS: u64 = 5_000;
 
+    /// That of a shard whose log time is `now` while the wall clocks show `wall`.
+    #[must_use]
+    pub fn between(now: LogTime, wall: WallTime) -> Self {
+        Self { now, ms: wall.0.saturating_sub(now.0) }
+    }
+
+    /// A lag of `ms` while the wall clocks show `wall`.
+    #[must_use]
+    pub fn of(ms: u64, wall: WallTime) -> Self {
+        Self { now: wall.before(ms).as_log_time(), ms }
+    }
+
     /// The lag, if log time is held.
     #[must_use]
     pub fn held_ms(self) -> Option<u64> {
@@ -30,10 +59,10 @@ impl Lag {
     /// The greatest lag that a shard that was not held may have had when the wall clocks showed `then`. Absent once all
     /// deadlines that it moves have passed, at `now`.
     #[must_use]
-    pub fn unnoticed(then: LogTime, now: LogTime) -> Option<Self> {
+    pub fn unnoticed(then: WallTime, now: WallTime) -> Option<Self> {
         let ms = Self::HELD_MIN_MS - 1;
-        let lag = Self { now: LogTime(then.0.saturating_sub(ms)), ms };
-        (lag.left_at(LogTime(now.0.saturating_sub(ms))) > 0).then_some(lag)
+        let lag = Self::of(ms, then);
+        (lag.left_at(Self::of(ms, now).now) > 0).then_some(lag)
     }
 
     /// What is left of the lag when log time reaches `end`: it gains 1 ms in each 21 of its own.
@@ -60,9 +89,40 @@ impl Lag {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Ahead {
     /// What the wall clocks show.
-    pub wall_ms: u64,
+    pub wall: WallTime,
     /// Its log time minus that; 0 if it is not ahead.
     pub ms: u64,
+}
+
+impl Ahead {
+    /// Stamps and readings of clocks differ by less than this without any fault.
+    pub const NOTICED_MIN_MS: u64 = 1_000;
+
+    /// That of a shard whose log time is `now` while the wall clocks show `wall`.
+    #[must_use]
+    pub fn between(now: LogTime, wall: WallTime) -> Self {
+        Self { wall, ms: now.0.saturating_sub(wall.0) }
+    }
+
+    /// Whether a wrong clock must be the cause.
+    #[must_use]
+    pub fn is_noticed(self) -> bool {
+        self.ms >= Self::NOTICED_MIN_MS
+    }
+
+    /// Whether it is as far ahead as a log time that is held is behind.
+    #[must_use]
+    pub fn is_far(self) -> bool {
+        self.ms >= Lag::HELD_MIN_MS
+    }
+
+    /// The earliest that the wall clocks may have shown at a past log time. The shard was further ahead then: it loses 1 ms in
+    /// each 19 of its own.
+    #[must_use]
+    pub fn earliest_wall_time(self, past: LogTime) -> WallTime {
+        let age_ms = self.wall.after(self.ms).left_at(past.as_wall_time());
+        past.as_wall_time().before(if self.is_noticed() { self.ms + age_ms / 19 } else { 0 })
+    }
 }
 
 impl Record {
@@ -70,7 +130,7 @@ impl Record {
     #[must_use]
     pub fn by_log_time(self, ahead: Ahead) -> Self {
         // Seen from that shard, the wall clocks lag. They catch up faster than a shard does, so no deadline comes early.
-        self.by_wall_clock(Lag { now: LogTime(ahead.wall_ms), ms: ahead.ms })
+        self.by_wall_clock(Lag { now: ahead.wall.as_log_time(), ms: ahead.ms })
     }
 
     /// This record with its deadlines by the wall clocks.
