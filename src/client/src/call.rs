@@ -142,6 +142,11 @@ impl Inner {
         match link.call(call, deadline).await {
             Ok(Answer { reply: Reply::Error(refusal), .. }) => self.sort(shard, &addr, refusal),
             Ok(answer) => Attempt::Replied(answer),
+            // A claim that leaves with little time may be granted after its caller has gone.
+            Err(error) if error.field() == Some(crate::throttle::FIELD) => {
+                let is_late = tries > 0 && until.deadline < now + node_wait + self.config.timeout / 2;
+                if is_late { Attempt::Refused(error) } else { Attempt::Again(error) }
+            }
             // The client's own limit: the caller has more calls in flight than a connection allows. A call with a copy
             // in flight keeps retrying, and so do verbs that end or extend a claim; a new call is rejected at once.
             Err(error)

@@ -54,7 +54,8 @@
 //!   same nonce or token. A permanent error is returned at once.
 //! - **Pipelining**: calls share one connection per node; queued calls are sent as one frame. At most
 //!   3584 claims and reads are in flight per connection; one more is `overloaded`, definite. Verbs that end or extend a
-//!   claim have 512 slots of their own.
+//!   claim have 512 slots of their own. A node that lacks processor time gets fewer claims: the others are tried again for half of
+//!   their time, and are then `overloaded`.
 //! - **Disconnected callers**: work whose claim was granted runs to completion and is recorded, even if the
 //!   future of its caller is dropped, as a web framework does when a customer closes the tab. A
 //!   service waits for it with [`Client::drain`] when it shuts down.
@@ -99,6 +100,8 @@ mod routes;
 mod security;
 #[cfg(feature = "testing")]
 pub mod testing;
+#[doc(hidden)]
+pub mod throttle;
 mod trace;
 mod verbs;
 

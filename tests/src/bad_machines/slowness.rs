@@ -1,6 +1,6 @@
-//! All disks slow at once, and a leader that gets little processor time.
+//! All disks slow at once, one slow voter, and a leader that gets little processor time.
 
-use super::traffic::{Traffic, check_results};
+use super::traffic::{FIRST_SECONDS, Traffic, check_results};
 use crate::spec::name;
 use crate::{Spec, TestCluster, leaders, until};
 use anyhow::{Context as _, Result, ensure};
@@ -78,6 +78,26 @@ pub async fn slow_disks(program: &Path, sync_ms: u64, length: Duration, config: 
     cluster.finish()?;
     ensure!(slowed.elections <= 2, "{slowed:?}");
     Ok(slowed)
+}
+
+/// Delays each sync of one follower, and kills the leader: the fast node needs the slow one.
+///
+/// # Errors
+/// What the judges find.
+pub async fn slow_voter(program: &Path, sync_ms: u64) -> Result<()> {
+    let cluster = TestCluster::start(program, spec()).await?;
+    let (leader, client) =
+        (gathered(&cluster).await?, cluster.client().await?.within(Duration::from_secs(30)));
+    let slow = (leader + 1) % 3;
+    cluster.order_now(slow, |orders| orders.disk.slow_ms = sync_ms).await?;
+    cluster.kill(leader)?;
+
+    let silence_max = Duration::from_millis(8 * sync_ms + 3_000);
+    let keys =
+        Traffic::start(&client, "voter", 3).finish(FIRST_SECONDS + 2 * silence_max, silence_max).await?;
+    cluster.order_now(slow, |orders| orders.disk.slow_ms = 0).await?;
+    check_results(&client, &keys).await?;
+    cluster.finish()
 }
 
 /// Lets the leader run for 30 ms in each 380, until other nodes lead all shards.

@@ -56,6 +56,7 @@ async fn main() -> Result<ExitCode> {
     for sync_ms in [300, 1_000] {
         trials.push((format!("syncs of {sync_ms} ms"), Box::pin(slow_disks(program, sync_ms))));
     }
+    trials.push(("slow voter".to_owned(), Box::pin(slowness::slow_voter(program, 2_100))));
     trials.push(("starved leader".to_owned(), Box::pin(slowness::starved_leader(program))));
     trials.push(("one-way links".to_owned(), Box::pin(links::one_way(program))));
     trials.push(("filled disk".to_owned(), Box::pin(filled_disk(program))));

@@ -83,6 +83,20 @@ async fn a_child_keeps_the_lag_of_its_parent_through_a_power_cut_after_its_first
     clocks::split(program!().as_ref(), 1, -3 * 86_400_000).await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_lasts_as_long_where_log_time_is_ahead() -> Result<()> {
+    let old = TestCluster::start(program!(), Spec::nodes(1).shards(1)).await?;
+    keep(&old.client().await?, "paid").await?;
+    let file = old.path("export.jsonl");
+    fs::write(&file, old.command().succeeds(&["export"]).await?.text())?;
+
+    let new = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).faulty())?;
+    launch_ahead(&new, LAG_MS).await?;
+    new.command().succeeds(&["import", &file.display().to_string()]).await?;
+    kept(&new.client().await?, "paid").await?;
+    new.finish().and(old.finish())
+}
+
 /// A cluster with a small lag, and a result that expires before it has caught up.
 async fn written_just_behind() -> Result<(TestCluster, LogTime)> {
     let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).faulty())?;

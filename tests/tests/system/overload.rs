@@ -80,6 +80,26 @@ async fn a_burst_gets_no_more_than_its_quota() -> Result<()> {
     cluster.finish()
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_large_outcome_does_not_wait_behind_large_claims() -> Result<()> {
+    let cluster = TestCluster::start(program!(), Spec::nodes(1).shards(1)).await?;
+    let api = cluster.api_addr(0);
+    let claim = json!({ "operation": "pay", "key": "held", "request": 1, "lease_ms": 600_000 }).to_string();
+    let token = post(&api, "/v1/claim", &claim, WITHIN).await?.body["token"].clone();
+
+    let mut claims = Vec::new();
+    for key in 0..24 {
+        let body = format!(r#"{{"operation":"pay","key":"{key}","request":[{}1]}}"#, "1,".repeat(490_000));
+        claims.push(http::begin_post(&api, "/v1/claim", &body).await?);
+    }
+    let outcome = json!({ "operation": "pay", "key": "held", "token": token, "result": "x".repeat(20_000) });
+    ensure!(post(&api, "/v1/complete", &outcome.to_string(), WITHIN).await?.body["reply"] == "completed");
+
+    let waiting = claims.iter().filter(|claim| claim.try_read(&mut [0]).is_err()).count();
+    ensure!(waiting >= 8, "only {waiting} claims were left when the outcome was answered");
+    cluster.finish()
+}
+
 /// The most memory that a process has had, bytes.
 fn peak_bytes(pid: u32) -> Result<u64> {
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;

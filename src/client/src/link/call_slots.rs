@@ -14,7 +14,9 @@ const QUESTIONS_IN_FLIGHT_MAX: usize = 64;
 /// The purpose of a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// A claim, a read or an operator verb.
+    /// A claim.
+    Claim,
+    /// A read or an operator verb.
     Call,
     /// A verb that ends or extends a claim.
     Holder,
@@ -28,8 +30,8 @@ impl Purpose {
             Ask::Renew(_) | Ask::Complete(_) | Ask::Release(_) | Ask::ReleaseUnknown(_) | Ask::GiveUp(_) => {
                 Self::Holder
             }
-            Ask::Claim(_)
-            | Ask::Resolve(_)
+            Ask::Claim(_) => Self::Claim,
+            Ask::Resolve(_)
             | Ask::ResolveSeen(_)
             | Ask::Correct(_)
             | Ask::Forget(_)
@@ -68,6 +70,7 @@ impl CallSlots {
 /// The slots in use.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Taken {
+    pub(super) claims: usize,
     calls: usize,
     holders: usize,
     questions: usize,
@@ -75,9 +78,9 @@ pub(super) struct Taken {
 
 impl Taken {
     pub(super) fn has_room(&self, purpose: Purpose, call_slots: CallSlots) -> bool {
-        let within_all = self.calls + self.holders < call_slots.all;
+        let within_all = self.claims + self.calls + self.holders < call_slots.all;
         match purpose {
-            Purpose::Call => within_all && self.calls < call_slots.calls,
+            Purpose::Claim | Purpose::Call => within_all && self.claims + self.calls < call_slots.calls,
             Purpose::Holder => within_all,
             Purpose::Question => self.questions < QUESTIONS_IN_FLIGHT_MAX,
         }
@@ -93,6 +96,7 @@ impl Taken {
 
     fn count(&mut self, purpose: Purpose) -> &mut usize {
         match purpose {
+            Purpose::Claim => &mut self.claims,
             Purpose::Call => &mut self.calls,
             Purpose::Holder => &mut self.holders,
             Purpose::Question => &mut self.questions,

@@ -25,6 +25,7 @@ pub(crate) use origin::Origin;
 use crate::env::{self, Env, Instant, Task};
 use crate::error::Error;
 use crate::routes::Routes;
+use crate::throttle;
 use call_slots::CallSlots;
 use hapax_core::{Answer, ErrorCode, Reply, Request, TraceParent};
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
@@ -192,7 +193,14 @@ impl Link {
     ) -> Result<ToClient, Error> {
         let mut waiting = self.enter(purpose, make, deadline)?;
         match env::by(deadline, waiting.answer()).await {
-            Some(answer) => answer,
+            Some(answer) => {
+                if let Ok(ToClient::Answer(it)) = &answer
+                    && matches!(&it.answer.reply, Reply::Error(refusal) if refusal.field.as_deref() == Some(throttle::FIELD))
+                {
+                    self.shared.pending.note_overload(waiting.claims, self.shared.env.now());
+                }
+                answer
+            }
             None => waiting.late(),
         }
     }

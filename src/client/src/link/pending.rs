@@ -4,7 +4,8 @@ use super::call_slots::{CallSlots, Purpose, Taken};
 use super::{Outgoing, overloaded, unexpected};
 use crate::env::Instant;
 use crate::error::Error;
-use hapax_core::ErrorCode;
+use crate::throttle::{self, Throttle};
+use hapax_core::{ErrorCode, Refusal};
 use hapax_wire::client::ToClient;
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -27,6 +28,7 @@ struct Table {
     last_id: u64,
     entries: HashMap<u64, Entry>,
     taken: Taken,
+    throttle: Throttle,
     closed: Option<Error>,
 }
 
@@ -62,12 +64,22 @@ impl Pending {
         if !table.taken.has_room(purpose, call_slots) {
             return Err(overloaded());
         }
+        if purpose == Purpose::Claim && table.taken.claims >= table.throttle.limit(now) {
+            let refusal =
+                Refusal::definite(ErrorCode::Overloaded, "the node lacks processor time for more claims");
+            return Err(Refusal { field: Some(throttle::FIELD.to_owned()), ..refusal }.into());
+        }
         table.last_id += 1;
         let id = table.last_id;
         let (caller, answer) = oneshot::channel();
         table.taken.take(purpose);
         table.entries.insert(id, Entry { purpose, sent: false, deadline, caller: Some(caller) });
-        Ok(Waiting { pending: self, queue, id, answer, done: false })
+        Ok(Waiting { pending: self, queue, id, claims: table.taken.claims, answer, done: false })
+    }
+
+    /// Notes that the node has refused a claim for lack of processor time, while so many were under way.
+    pub(super) fn note_overload(&self, claims: usize, now: Instant) {
+        self.table.lock().throttle.note_overload(claims, now);
     }
 
     /// Notes that the writer is about to pass `id` to the socket. Returns false if its caller has disconnected: the
@@ -180,6 +192,8 @@ pub(super) struct Waiting<'a> {
     pending: &'a Pending,
     queue: &'a mpsc::Sender<Outgoing>,
     id: u64,
+    /// How many claims were under way when it began.
+    pub(super) claims: usize,
     answer: oneshot::Receiver<AnswerResult>,
     done: bool,
 }

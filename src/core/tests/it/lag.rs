@@ -101,3 +101,11 @@ fn an_unnoticed_lag_counts_until_its_shard_would_have_caught_up() {
     assert_eq!(after(0), Some(Lag { now: LogTime(NOW - 4_999), ms: 4_999 }));
     assert_eq!([after(21 * 4_999 - 1), after(21 * 4_999)], [after(0), None]);
 }
+
+#[test]
+fn a_past_log_time_was_further_ahead_than_the_present_one() {
+    let ahead = |ms| hapax_core::Ahead::between(LogTime(NOW + ms), WallTime(NOW));
+    // 20 s of the wall clock have taken 19 s of log time.
+    assert_eq!(ahead(60_000).earliest_wall_time(LogTime(NOW + 60_000 - 19_000)), WallTime(NOW - 20_000));
+    assert_eq!(ahead(999).earliest_wall_time(LogTime(NOW - 19_000)), WallTime(NOW - 19_000));
+}

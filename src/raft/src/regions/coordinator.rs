@@ -7,7 +7,7 @@ use super::facts::Facts;
 use super::local::{LocalRegion, SCANS_MAX, millis};
 use super::refusals::unavailable;
 use super::register::Register;
-use super::rules::{self, Entry, Event, FeedProgress, Known, KnownRoute, LastReport, Ledger};
+use super::rules::{self, Entry, Event, FeedProgress, Known, KnownRoute, LastReport, Ledger, Phase};
 use super::spawn::StopOnDrop;
 use crate::base::policies::ActivePolicies;
 use crate::base::routes::time_of_horizons;
@@ -250,9 +250,11 @@ impl Coordinator {
     }
 
     /// The latest time that the clock of this region or of a member that votes may show. `None` if no member votes, unless an
-    /// operator has forced this region to do without.
+    /// operator has forced this region to do without, for every route of which it is home.
     pub(super) fn confirmed_time(&self) -> Option<WallTime> {
-        let is_forced = self.committed().entries().iter().any(Entry::is_forced);
+        let ledger = self.committed();
+        let homes = || ledger.entries().iter().filter(|entry| matches!(entry.phase(), Phase::Home(_)));
+        let is_forced = homes().next().is_some() && homes().all(Entry::is_forced);
         let live = self.live.lock();
         let voting = live.values().flat_map(|it| it.members.values()).filter(|it| it.error.is_none());
         let theirs =

@@ -3,11 +3,14 @@
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
+use toml_parser::lexer::TokenKind;
 
 /// The size limit of a file. It has room for the most policy rules, with all their fields.
 const FILE_BYTES_MAX: u64 = 64 << 20;
-/// The most values and tables of a TOML file, and its most lines. Parsed, each takes a hundred times its text.
-const TOML_PARTS_MAX: usize = 1_000_000;
+/// The most values of a TOML file, and its most lines. Parsed, each takes 200 bytes.
+const TOML_VALUES_MAX: usize = 1_000_000;
+/// Its most tables, of which each takes over 1 KB. A rule or a client counts as two: each dot in a name begins one.
+const TOML_TABLES_MAX: usize = 250_000;
 /// How many characters of a line an error shows.
 const SHOWN_CHARS_MAX: usize = 500;
 
@@ -34,23 +37,24 @@ pub fn read_text(path: &Path) -> io::Result<String> {
 /// The text of a TOML file that is small enough to parse.
 ///
 /// # Errors
-/// As for [`read_text`], and if it has more than a million values or lines.
+/// As for [`read_text`], and if it has more than a million values or lines, or 250,000 tables.
 pub fn read_toml(path: &Path) -> io::Result<String> {
-    use toml_parser::lexer::TokenKind::{
-        Atom, BasicString, Comment, LiteralString, Newline, RightSquareBracket, Whitespace,
-    };
-
     let text = read_text(path)?;
-    let (mut values, mut lines, mut others) = (0, 0, 0);
-    for token in toml_parser::Source::new(&text).lex() {
+    let (mut values, mut tables, mut lines, mut starts_line) = (0, 0, 0, true);
+    for (tokens, token) in toml_parser::Source::new(&text).lex().enumerate() {
         match token.kind() {
-            Newline => lines += 1,
-            Atom | BasicString | LiteralString | Whitespace | Comment | RightSquareBracket => others += 1,
-            // Each sign begins a value or a table.
-            _ => values += 1,
+            TokenKind::Whitespace => continue,
+            TokenKind::Newline => lines += 1,
+            TokenKind::Equals | TokenKind::Comma => values += 1,
+            TokenKind::LeftSquareBracket if !starts_line => values += 1,
+            TokenKind::LeftSquareBracket | TokenKind::LeftCurlyBracket | TokenKind::Dot => tables += 1,
+            _ => {}
         }
-        if values.max(lines).max(others / 5) > TOML_PARTS_MAX {
-            let why = "it is larger than the limit of 1,000,000 values or lines";
+        starts_line = token.kind() == TokenKind::Newline;
+
+        // A value with its name and its spaces has up to eight tokens.
+        if values.max(lines).max(tokens / 8) > TOML_VALUES_MAX || tables > TOML_TABLES_MAX {
+            let why = "it is larger than the limit of 1,000,000 values or lines, or of 250,000 tables";
             return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
         }
     }

@@ -109,6 +109,10 @@ impl Front {
 }
 
 impl Service for Front {
+    fn is_overloaded(&self) -> bool {
+        self.service().is_ok_and(|service| service.is_overloaded())
+    }
+
     fn submit(&self, calls: Vec<Call>, caller: &Arc<Caller>) {
         match self.service() {
             Ok(service) => service.submit(calls, caller),

@@ -23,6 +23,10 @@ use parking_lot::RwLock;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
 
+/// The warning of a node that waits for a processor.
+const STARVED: &str =
+    "it lacks processor time, so it leads only where no node is faster: check its load and its CPU limit";
+
 /// The node's phase between start and stop.
 enum Phase {
     /// Not serving yet, with the current step.
@@ -108,6 +112,8 @@ impl NodeHealth {
         warnings.extend(rejected.map(|why| format!("{REJECTED}, and the previous one is in force: {why}")));
         warnings.extend(self.security.iter().flat_map(|security| security.expiry_warnings()));
         warnings.extend(self.node().and_then(|node| advice(&node.context().config, &node.map())));
+        let is_starved = self.node().is_some_and(|node| node.context().health.is_starved());
+        warnings.extend(is_starved.then(|| STARVED.to_owned()));
         warnings
     }
 
@@ -148,6 +154,10 @@ impl NodeHealth {
 impl Backend for NodeHealth {
     fn service(&self) -> Option<Arc<dyn Service>> {
         Some(Arc::new(self.audited(self.node()?)))
+    }
+
+    fn is_overloaded(&self) -> bool {
+        self.node().is_some_and(|node| node.context().health.is_overloaded())
     }
 
     fn http_leader(&self) -> Option<Arc<str>> {

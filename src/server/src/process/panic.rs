@@ -44,8 +44,11 @@ pub(crate) fn end(why: &str) -> ! {
 fn start_again() -> std::io::Error {
     let mut args = std::env::args_os();
     let name = args.next().unwrap_or_default();
-    std::env::current_exe()
-        .map_or_else(|error| error, |program| Command::new(program).arg0(name).args(args).exec())
+
+    // An upgrade may have replaced its file. The link still leads to this version, but would rename the process.
+    let program =
+        std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
+    Command::new(program).arg0(name).args(args).exec()
 }
 
 /// Ends the process even if the last log lines cannot be written.

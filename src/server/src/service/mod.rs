@@ -23,12 +23,22 @@ use tokio::sync::watch;
 /// A change of the map under way.
 pub type MapChange = Pin<Box<dyn Future<Output = Result<Map, Refusal>> + Send>>;
 
+/// The refusal of a claim by a node that [is overloaded](Service::is_overloaded).
+pub(crate) fn without_processor_time() -> Refusal {
+    let refusal = Refusal::definite(ErrorCode::Overloaded, "the node lacks processor time for more claims");
+    Refusal { field: Some(hapax_client::throttle::FIELD.to_owned()), ..refusal }
+}
+
 /// A node as used by its ports.
 pub trait Service: Send + Sync + 'static {
     /// Submits calls. Never blocks; each call is answered exactly once through its caller.
     fn submit(&self, calls: Vec<Call>, caller: &Arc<Caller>);
     /// Reports a call that the port has refused itself, for metrics and explanations.
     fn refused(&self, _: (&Ask, Option<TraceParent>), _: &Answer, _: &Caller) {}
+    /// Whether the node has more work than processor time.
+    fn is_overloaded(&self) -> bool {
+        false
+    }
     /// Cancels a call whose caller no longer waits.
     fn cancel(&self, caller: &Arc<Caller>, id: u64);
     /// The locations of the shards.

@@ -56,6 +56,10 @@ fn batched(call: &Call, care: Care) -> Option<&ImportAsk> {
 }
 
 impl Service for NodeService {
+    fn is_overloaded(&self) -> bool {
+        self.node.context().health.is_overloaded()
+    }
+
     fn submit(&self, calls: Vec<Call>, caller: &Arc<Caller>) {
         let Some(audit) = &self.audit else { return self.node.submit(calls, caller) };
         let access = self.node.context().config.security.access();

@@ -31,9 +31,13 @@ async fn every_command_names_the_limit_of_its_file() -> Result<()> {
         ensure!(ran.status != 0 && ran.stderr.contains(part), "{line}: {:.500}", ran.stderr);
     }
 
-    // Parsed, it would take 5 GB.
-    std::fs::write(&path, format!("a = [{}]", "1,".repeat(30_000_000)))?;
-    for line in ["server --config", "gateway --config", "policy diff"] {
+    // Parsed, these would take 5 GB and 1.4 GB.
+    let values = format!("a = [{}]", "1,".repeat(30_000_000));
+    let tables = Vec::from_iter((0..19_900).map(|line| format!("k{line}{}=1\n", ".a".repeat(49)))).concat();
+    for (line, text) in
+        [("server --config", &values), ("gateway --config", &tables), ("policy diff", &values)]
+    {
+        std::fs::write(&path, text)?;
         let mut capped = tokio::process::Command::new("sh");
         capped.args(["-c", &format!("ulimit -d 1000000; exec \"$0\" {line} \"$1\""), program!()]).arg(&path);
         let refusal = String::from_utf8(capped.env("HAPAX_CLUSTER", cluster.seeds()).output().await?.stderr)?;

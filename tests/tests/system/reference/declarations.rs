@@ -21,7 +21,8 @@ pub(super) fn members(source: &str, kind: &str, name: &str) -> Option<Vec<Member
         } else if line.starts_with("#[") {
             attributes += line;
         } else {
-            let line = line.trim_start_matches("pub ").trim_end_matches(',');
+            let line =
+                line.trim_start_matches("pub ").trim_start_matches("pub(super) ").trim_end_matches(',');
             let (written, of_type) = line.split_once(": ").unwrap_or((line, ""));
             let renamed = attributes.split_once("rename = \"").and_then(|(_, rest)| rest.split('"').next());
             assert!(!doc.is_empty(), "{name}: {line} has no doc comment");

@@ -9,6 +9,7 @@ pub mod dispute;
 pub mod election;
 pub mod election_gate;
 pub mod halts;
+mod late_beats;
 pub mod leadership;
 pub mod log_store;
 pub mod network;

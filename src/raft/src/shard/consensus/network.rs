@@ -7,6 +7,8 @@ use crate::base::types::{Types, Vote, log_id, position};
 use crate::shard::consensus::convert::{ballot, to_log_id, to_position, vote, wire_entry};
 use crate::shard::consensus::dispute::{DISPUTED, Dispute};
 use crate::shard::consensus::election_gate::ElectionGate;
+use crate::shard::consensus::late_beats::{BeatReply, LateBeats};
+use crate::shard::consensus::pace::PEER_SLACK_MAX;
 use crate::shard::consensus::pipeline::{Transport, pipeline};
 use crate::shard::consensus::retained_log::RetainedLog;
 use crate::shard::consensus::snapshot::SnapshotData;
@@ -31,14 +33,11 @@ use openraft::raft::{
 };
 use openraft::{OptionalSend, RaftNetworkFactory};
 use parking_lot::Mutex;
-use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::sync::oneshot::{self, error::TryRecvError};
+use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
-
-/// How many heartbeats after their time may still be answered.
-const LATE_BEATS_MAX: usize = 32;
 
 /// Creates the clients of one group.
 #[derive(Clone)]
@@ -70,7 +69,8 @@ impl NetworkFactory {
             group: self.clone(),
             target: ReplicaId::from_u64(target),
             heartbeat,
-            late_beats: Mutex::default(),
+            beats: Mutex::default(),
+            is_patient: AtomicBool::new(false),
             snapshot_reply,
         }
     }
@@ -94,8 +94,9 @@ pub struct Network {
     group: NetworkFactory,
     target: ReplicaId,
     heartbeat: bool,
-    /// The heartbeats that were not answered in time, the oldest first.
-    late_beats: Mutex<VecDeque<BeatReply>>,
+    beats: Mutex<LateBeats>,
+    /// Whether requests wait as long as a slow disk of the peer may take: votes do, and appends once one has timed out.
+    is_patient: AtomicBool,
     /// openraft keeps one client for all attempts at a snapshot, so this grows until one succeeds.
     snapshot_reply: ReplyTimeout,
 }
@@ -112,28 +113,11 @@ impl Network {
         let timing = &self.group.timing;
         if self.heartbeat {
             Duration::from_millis(timing.heartbeat_ms)
+        } else if self.is_patient.load(Ordering::Relaxed) {
+            Duration::from_millis(timing.rpc_ms) + self.group.elections.pace().slack() + PEER_SLACK_MAX
         } else {
             Duration::from_millis(timing.rpc_ms) + self.group.elections.pace().slack_with_sync()
         }
-    }
-
-    /// Keeps a heartbeat whose time is over, and returns the newest answer to such a one. A follower that always answers late is
-    /// slow, but follows.
-    fn take_late_answer(&self, unanswered: Option<BeatReply>) -> Option<AppendOutcome> {
-        let (mut late, mut newest) = (self.late_beats.lock(), None);
-        late.extend(unanswered);
-        late.retain_mut(|reply| match reply.try_recv() {
-            // Any other answer is about the position that was sent then.
-            Ok(Ok(outcome @ (AppendOutcome::Success(_) | AppendOutcome::HigherBallot(_)))) => {
-                newest = Some(outcome);
-                false
-            }
-            other => matches!(other, Err(TryRecvError::Empty)),
-        });
-        if late.len() > LATE_BEATS_MAX {
-            late.pop_front();
-        }
-        newest
     }
 
     /// The entry up to which a follower may apply. One that was ahead of its leader would show what that leader's reads do not yet.
@@ -206,8 +190,6 @@ pub(super) struct Sent {
     deadline: Instant,
 }
 
-type BeatReply = oneshot::Receiver<Result<AppendOutcome, LinkError>>;
-
 enum Reply {
     /// `None` once it is late.
     Beat(Option<BeatReply>),
@@ -236,6 +218,13 @@ impl Transport for Network {
     }
 
     async fn outcome(&self, sent: &mut Sent) -> Result<AppendOutcome, RPCError<Types>> {
+        if let Reply::Beat(reply) = &mut sent.reply
+            && let Some(outcome) =
+                self.beats.lock().assume(reply, self.group.elections.pace().slack(), Instant::now())
+        {
+            return Ok(outcome);
+        }
+
         let reply = async {
             match &mut sent.reply {
                 Reply::Beat(None) => Err(LinkError::Timeout),
@@ -250,12 +239,17 @@ impl Transport for Network {
             }
         };
         let result = match (timeout_at(sent.deadline, reply).await, &mut sent.reply) {
-            (Ok(result), _) => {
-                self.late_beats.lock().clear();
-                result
+            (Ok(result), Reply::Beat(_)) => {
+                result.inspect(|it| self.beats.lock().note_answer(it, Instant::now()))
             }
-            (Err(_), Reply::Beat(reply)) => self.take_late_answer(reply.take()).ok_or(LinkError::Timeout),
-            (Err(_), Reply::Append(_)) => Err(LinkError::Timeout),
+            (Err(_), Reply::Beat(reply)) => {
+                self.beats.lock().keep(reply.take(), Instant::now()).ok_or(LinkError::Timeout)
+            }
+            (Ok(result), Reply::Append(_)) => result,
+            (Err(_), Reply::Append(_)) => {
+                self.is_patient.store(true, Ordering::Relaxed);
+                Err(LinkError::Timeout)
+            }
         };
         match result {
             Ok(AppendOutcome::Gone) => Err(no_such_replica()),
@@ -296,6 +290,7 @@ impl RaftNetworkV2<Types> for Network {
         rpc: VoteRequest<Types>,
         _option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+        self.is_patient.store(true, Ordering::Relaxed);
         self.ask_vote(&rpc, false).await
     }
 

@@ -10,8 +10,12 @@ const READINGS: usize = 8;
 /// A longer scheduling delay, or a longer sync, is a failure.
 const DELAY_MAX: Duration = Duration::from_millis(1_500);
 const SYNC_MAX: Duration = Duration::from_secs(2);
+/// With this delay a node is overloaded. A limit on processor time alone stops it for up to 100 ms.
+const OVERLOADED_DELAY_MIN: Duration = Duration::from_millis(200);
 /// An exchange with a peer waits this often for a processor, or for a disk: on both sides, and behind what is in progress.
 pub const WAITS_PER_EXCHANGE: u32 = 4;
+/// What an exchange may take beyond its timeout if the disk of the peer is slow, which this node does not measure.
+pub const PEER_SLACK_MAX: Duration = SYNC_MAX.saturating_mul(WAITS_PER_EXCHANGE);
 
 /// The pace of one node.
 #[derive(Debug, Default)]
@@ -47,6 +51,13 @@ impl Pace {
     #[must_use]
     pub fn delay(&self) -> Duration {
         self.0.lock().delay
+    }
+
+    /// Whether the node has more work than processor time just now.
+    #[must_use]
+    pub fn is_overloaded(&self) -> bool {
+        let measured = self.0.lock();
+        measured.delay.min(measured.lateness[READINGS - 1]) >= OVERLOADED_DELAY_MIN
     }
 
     /// How long a sync takes.

@@ -87,6 +87,12 @@ impl LoadWatch {
         self.busy.value
     }
 
+    /// Whether it is slow for lack of a processor.
+    #[must_use]
+    pub fn is_starved(&self) -> bool {
+        self.starved.value
+    }
+
     /// Whether it is slow.
     #[must_use]
     pub fn is_slow(&self) -> bool {

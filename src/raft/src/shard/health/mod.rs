@@ -82,6 +82,18 @@ impl Health {
         self.disk.lock().disk()
     }
 
+    /// Whether this node has more work than processor time.
+    #[must_use]
+    pub fn is_overloaded(&self) -> bool {
+        self.pace.is_overloaded()
+    }
+
+    /// Whether its tasks have waited long for a processor, for some seconds.
+    #[must_use]
+    pub fn is_starved(&self) -> bool {
+        self.load.lock().is_starved()
+    }
+
     /// Whether this node should lead at all.
     #[must_use]
     pub fn can_lead(&self) -> bool {

@@ -143,4 +143,15 @@ mod tests {
         assert_eq!(lanes.len(), 2);
         assert_eq!(order(&mut lanes), [1, 5]);
     }
+
+    #[test]
+    fn an_urgent_item_overtakes_only_its_own_lane() {
+        let mut lanes = Lanes::default();
+        lanes.push(b"a", 1);
+        lanes.push(b"b", 2);
+        lanes.push(b"b", 3);
+        lanes.push_urgent(b"b", 4);
+        assert_eq!(lanes.oldest_of(b"b"), Some(&2));
+        assert_eq!(Vec::from_iter(std::iter::from_fn(|| lanes.pop())), [1, 4, 2, 3]);
+    }
 }

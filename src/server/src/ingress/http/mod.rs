@@ -16,6 +16,7 @@ mod connection_slots;
 mod encoding;
 #[cfg(test)]
 mod flat_schemas;
+mod intake;
 mod listing;
 mod middleware;
 #[cfg(test)]
@@ -57,9 +58,12 @@ use hapax_raft::base::security::{Denied, Security};
 use hapax_raft::base::served::Served;
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
+use intake::Intake;
 use requests::Verb;
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
 use trace_context::TraceContext;
 use unread_calls::Sender;
 use waiters::Waiters;
@@ -68,6 +72,10 @@ use waiters::Waiters;
 pub trait Backend: Health {
     /// The service that processes calls; `None` while the node is not serving.
     fn service(&self) -> Option<Arc<dyn Service>>;
+    /// Whether the node has more work than processor time.
+    fn is_overloaded(&self) -> bool {
+        false
+    }
     /// The HTTP address of the other node that leads most shards, if there is one.
     fn http_leader(&self) -> Option<Arc<str>> {
         None
@@ -89,6 +97,7 @@ struct Api {
     env: Env,
     room: Room,
     waiters: Waiters,
+    intake: Intake,
     places: SeenPlaces,
     security: Arc<Security>,
     /// Whether only this machine can reach the port.
@@ -120,6 +129,7 @@ impl Api {
         (caller, trace): (&Identified, &TraceContext),
         parse: impl FnOnce(Sender<'_>, &str) -> Result<T, Refusal> + Send + 'static,
     ) -> Result<T, Refusal> {
+        let is_of_holder = is_of_holder(&request);
         let body = self.room.read(request).await?;
         let text = body.text()?;
         if text.len() <= slow_work::INLINE_BYTES_MAX {
@@ -128,7 +138,7 @@ impl Api {
 
         let (api, caller, trace) = (Arc::clone(self), caller.clone(), trace.clone());
         let parse = move || parse(Sender { api: &api, caller: &caller, trace: &trace }, body.text()?);
-        Box::pin(slow_work::run(true, parse)).await?
+        Box::pin(slow_work::run(true, is_of_holder, parse)).await?
     }
 
     /// Refuses an unauthenticated connection.
@@ -179,7 +189,8 @@ async fn answer(
     let (version, over_limit) =
         (request.version(), connection.belongs_to(&caller.principal, &api.security).err());
     if let Some(refusal) = over_limit.as_ref().filter(|_| !is_of_holder(&request)) {
-        body::skip(request).await;
+        let pause = if api.intake.is_limited() { 4 * SURPLUS_BACKOFF } else { SURPLUS_BACKOFF };
+        let _cut_off = tokio::join!(timeout(pause, body::skip(request)), sleep(pause));
         return Ok(closing(api.refuse(refusal), version));
     }
     if is_of_web_page(request.headers()) || (api.is_local && monitor::is_rebound(request.headers())) {
@@ -188,9 +199,24 @@ async fn answer(
     }
     let verb = Verb::ALL.into_iter().find(|verb| verb.name() == name);
     let leader = api.backend.http_leader();
-    let mut response = match verb.filter(|_| request.method() == Method::POST) {
-        Some(verb) => one(Arc::clone(&api), verb, caller, request).await,
-        None => router.call(request).await?,
+    let turn = match matches!(name, "claim" | "http/claim" | "batch") {
+        true => Some(api.intake.turn(api.backend.is_overloaded()).await),
+        false => None,
+    };
+    if let Some(None) = turn {
+        body::skip(request).await;
+        return Ok(api.refuse(&crate::service::without_processor_time()));
+    }
+
+    let served = async {
+        match verb.filter(|_| request.method() == Method::POST) {
+            Some(verb) => Ok(one(Arc::clone(&api), verb, caller, request).await),
+            None => router.call(request).await,
+        }
+    };
+    let mut response = match turn.flatten() {
+        Some(turn) => turn.run(served).await?,
+        None => served.await?,
     };
     if let Some(leader) = leader.and_then(|addr| HeaderValue::from_str(&addr).ok()) {
         response.headers_mut().insert(LEADER, leader);
@@ -215,6 +241,9 @@ fn closing(mut response: Response, version: Version) -> Response {
     }
     response
 }
+
+/// How late a connection beyond the limit is refused. Its caller may open the next at once, and each costs processor time.
+const SURPLUS_BACKOFF: Duration = Duration::from_millis(250);
 
 /// The header that names the node whose answers need less forwarding.
 const LEADER: HeaderName = HeaderName::from_static("hapax-leader");

@@ -66,6 +66,7 @@ impl Port {
             metrics,
             env,
             room,
+            intake: super::Intake::new(),
             waiters: Waiters::new(limits.connections),
             places: hapax_client::http_rules::SeenPlaces::default(),
             security,

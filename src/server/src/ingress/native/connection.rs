@@ -4,8 +4,10 @@ use super::handshake::{self, Accepted, NoHandshake};
 use super::outbox::{End, Item, Outbox, Sink};
 use super::{Phase, Shared, writer};
 use crate::security::Identified;
+use crate::service::without_processor_time;
 use crate::service::{MapChange, Service, Watches};
 use crate::telemetry::inspect;
+use hapax_client::throttle;
 use hapax_core::{Answer, ErrorCode, Refusal};
 use hapax_host::listener::arrivals::Arrival;
 use hapax_host::net::TcpStream;
@@ -503,14 +505,20 @@ impl<S: Service> Reader<'_, S> {
             self.refuse(malformed.id, malformed.refusal);
         }
         let number = calls.last().map_or(0, |last| last.frame + 1);
-        let allowed = self.within_rate(frame.calls.len());
+        let (allowed, is_overloaded) =
+            (self.within_rate(frame.calls.len()), self.shared.service.is_overloaded());
         for (at, call) in frame.calls.into_iter().enumerate() {
             let limit = self.shared.settings.calls_per_connection;
             let limit = if call.request.ask.is_of_holder() { limit + limit / 4 } else { limit };
-            let is_full = self.outbox.in_flight() + calls.len() >= limit;
-            if at >= allowed || is_full {
-                let refusal =
-                    if at >= allowed { refusals::over_rate() } else { refusals::over_calls_in_flight() };
+            let in_flight = self.outbox.in_flight() + calls.len();
+            let is_claim = matches!(call.request.ask, hapax_core::Ask::Claim(_));
+            let refusal = match () {
+                () if at >= allowed => Some(refusals::over_rate()),
+                () if in_flight >= limit => Some(refusals::over_calls_in_flight()),
+                () => (is_overloaded && is_claim && in_flight >= throttle::CLAIMS_MIN)
+                    .then(without_processor_time),
+            };
+            if let Some(refusal) = refusal {
                 let answer = Answer::refused(refusal.clone());
                 self.shared.service.refused((&call.request.ask, call.trace), &answer, &self.caller);
                 self.refuse(call.id, refusal);

@@ -13,7 +13,7 @@ use hapax_core::Refusal;
 pub(super) type Identified = (Result<Option<Keyed>, Problem>, Route, Parts);
 
 /// The outer error is a fault of the call, and the inner one a malformed request. `reserved` is the memory of the call.
-/// With `now_ms`, the request's signature is checked first.
+/// With `now_ms`, the request's signature is checked first; a holder's release comes without.
 pub(super) async fn identify(
     call: HttpClaim,
     reserved: Text,
@@ -33,5 +33,5 @@ pub(super) async fn identify(
         let verified = now_ms.map_or(Ok(()), |now_ms| route.verify(&request, &body, now_ms));
         (verified.and_then(|()| route.keyed(&request, &body, found)), route, request)
     };
-    slow_work::run(is_slow, identify).await.map(Ok)
+    slow_work::run(is_slow, now_ms.is_none(), identify).await.map(Ok)
 }

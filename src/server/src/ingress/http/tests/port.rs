@@ -122,6 +122,7 @@ async fn start_with(fake: Option<Arc<Fake>>, slots: usize) -> (Port, SocketAddr)
         metrics,
         env: Env::real(),
         room: Room::new(),
+        intake: super::super::Intake::new(),
         waiters: super::super::Waiters::new(slots),
         security: Security::open(),
         is_local: true,
