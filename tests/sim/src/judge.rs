@@ -1,6 +1,6 @@
 //! What is said of a run to the history checker, and what it says of the run.
 
-use crate::plan::Plan;
+use crate::plan::{self, Plan};
 use crate::run::Verdict;
 use crate::site::{Site, Struck};
 use hapax_checker::history::{Fault, Header, History, Phase, PlannedFault, Reply};
@@ -27,6 +27,10 @@ pub fn header(plan: &Plan) -> anyhow::Result<Header> {
     header.shards = plan.shards;
     header.shards_max = plan.splits.iter().map(|it| it.shards).max().unwrap_or(0);
     header.has_old_nodes = plan.begins_old;
+    header.has_wrong_clocks = plan
+        .faults
+        .iter()
+        .any(|it| matches!(it.fault, plan::Fault::ClockStep(..) | plan::Fault::ClockFrozen(_)));
     header.policies = policies(plan.scale)?;
     let drift = plan.drifts.iter().copied().max().unwrap_or(0).max(0);
     let slowest = plan.drifts.iter().copied().min().unwrap_or(0).min(0);

@@ -46,23 +46,31 @@ impl Readings {
         voters: &[NodeId],
         now_boot_ms: u64,
     ) -> Option<u64> {
-        let mut walls: Vec<u64> = voters
-            .iter()
-            .filter_map(|voter| {
-                if *voter == me {
-                    return Some(my_wall_ms);
-                }
-                let reading = self.peers.get(voter)?;
-                let fresh = now_boot_ms.saturating_sub(reading.taken_boot_ms) <= FRESH_MS;
-                fresh.then(|| now_boot_ms.saturating_add_signed(reading.wall_minus_boot_ms))
-            })
-            .collect();
+        let mut walls: Vec<u64> = self.fresh(me, my_wall_ms, voters, now_boot_ms).collect();
         let quorum = voters.len() / 2 + 1;
         if walls.len() < quorum {
             return None;
         }
         walls.sort_unstable();
         walls.get((walls.len() - 1) / 2).copied()
+    }
+
+    /// The wall clocks of those `voters` that have a fresh reading.
+    pub fn fresh(
+        &self,
+        me: NodeId,
+        my_wall_ms: u64,
+        voters: &[NodeId],
+        now_boot_ms: u64,
+    ) -> impl Iterator<Item = u64> {
+        voters.iter().filter_map(move |voter| {
+            if *voter == me {
+                return Some(my_wall_ms);
+            }
+            let reading = self.peers.get(voter)?;
+            let fresh = now_boot_ms.saturating_sub(reading.taken_boot_ms) <= FRESH_MS;
+            fresh.then(|| now_boot_ms.saturating_add_signed(reading.wall_minus_boot_ms))
+        })
     }
 }
 

@@ -359,7 +359,7 @@ impl Router {
                 if let Some(lag) = replica().and_then(|it| it.state().lag()) {
                     import.allow_for(lag);
                 }
-                if let Some(ahead) = replica().and_then(|it| it.state().ahead()).filter(|it| it.is_far()) {
+                if let Some(ahead) = replica().and_then(|it| it.state().far_ahead()) {
                     import.record = import.record.clone().by_log_time(ahead);
                 }
             }

@@ -30,6 +30,9 @@ pub struct Header {
     /// a corrected request.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_old_nodes: bool,
+    /// Whether log time may be far ahead of all clocks that a leader knows. Imported records then last longer by as much.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_wrong_clocks: bool,
     /// The policies in force, resolved. Where no row matches, the protocol's defaults are.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub policies: Vec<PolicyRow>,
@@ -62,6 +65,7 @@ impl Header {
             replication: 3,
             everyone_reads: true,
             has_old_nodes: false,
+            has_wrong_clocks: false,
             policies: Vec::new(),
             clock: ClockBounds::default(),
             planned: Vec::new(),

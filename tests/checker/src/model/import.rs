@@ -9,6 +9,8 @@ use std::cmp::Ordering;
 
 /// How far after log time an imported time may lie.
 const AHEAD_MS: u64 = 5 * 60 * 1000;
+/// How far wrong clocks may be behind log time.
+const BEHIND_MS: u64 = 4 * 3_600_000;
 
 impl<'h> Model<'h> {
     pub(super) fn import(
@@ -110,10 +112,11 @@ impl<'h> Model<'h> {
 
     /// The state that an import brings, and the length of its memory.
     fn imported_stage(&self, import: &'h Import, now: Instant) -> (Stage<'h>, u64) {
+        let later_ms = if self.has_wrong_clocks { BEHIND_MS } else { 0 };
         // What lies ahead of log time is moved back to it.
         let moved = |ms: u64| {
             let back = |now_ms| ms.saturating_sub(import.at_ms.saturating_sub(now_ms));
-            Instant::between(back(now.lo), back(now.hi))
+            Instant::between(back(now.lo), back(now.hi).saturating_add(later_ms))
         };
         let since = moved(import.at_ms);
         let memory_ms = self.policy.memory_ms.max(import.remember_ms.unwrap_or_default());

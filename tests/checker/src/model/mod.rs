@@ -55,12 +55,19 @@ pub(crate) struct Model<'h> {
     pub(crate) policy: &'h Policy,
     /// See [`crate::history::Header::has_old_nodes`].
     has_old_nodes: bool,
+    /// See [`crate::history::Header::has_wrong_clocks`].
+    has_wrong_clocks: bool,
     settled: Vec<After<'h>>,
 }
 
 impl<'h> Model<'h> {
-    pub(crate) fn new(policy: &'h Policy, has_old_nodes: bool) -> Self {
-        Self { policy, has_old_nodes, settled: Vec::new() }
+    pub(crate) fn new(policy: &'h Policy, header: &crate::history::Header) -> Self {
+        Self {
+            policy,
+            has_old_nodes: header.has_old_nodes,
+            has_wrong_clocks: header.has_wrong_clocks,
+            settled: Vec::new(),
+        }
     }
 
     /// Adds to `out` every state that may follow on `cell` when `event` happens at `now`. Of an event

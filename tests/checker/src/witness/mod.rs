@@ -88,7 +88,7 @@ impl<'a, 'h> Replay<'a, 'h> {
         };
         let mut loose: Vec<Loose<'h>> = group.touches.iter().filter_map(loose).collect();
         alike::mark(&mut loose, group);
-        let model = Model::new(index.policy(group.address), index.history.header.has_old_nodes);
+        let model = Model::new(index.policy(group.address), &index.history.header);
 
         let known = known(index, group);
         let tail = Gap::tail(index, group, &known);

@@ -13,6 +13,8 @@ use tokio::time::Instant;
 
 /// The longest time for which a saved vote keeps the gate closed.
 pub const CLOSED_MAX: Duration = Duration::from_secs(6);
+/// A vote that has taken longer to save counts as this long, until an election has failed.
+const VOTE_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// The gate of one replica.
 #[derive(Debug, Default)]
@@ -77,6 +79,8 @@ impl ElectionGate {
     pub fn is_open(&self, now: Instant) -> bool {
         let (slack, seen) = (self.pace.slack(), self.seen.lock());
         let is_decided = seen.saved.is_none_or(|(at, took)| {
+            // A disk that has stalled once may be fast again. A vote waits for two syncs at most.
+            let took = took.min(VOTE_TIME_MAX).min(self.pace.sync_since(at).map_or(took, |sync| 2 * sync));
             let election = (took * WAITS_PER_EXCHANGE + slack).saturating_mul(1 << seen.failed_terms.min(16));
             now - at >= election.min(CLOSED_MAX)
         });
@@ -104,6 +108,14 @@ mod tests {
         assert_eq!(waits, [1_200, 1_200, 2_400, 4_800, 6_000, 6_000].map(Some));
         assert_eq!(closed_ms(&gate, 5, true, 300), Some(1_200));
         assert_eq!(closed_ms(&gate, 6, false, 2), Some(8));
+    }
+
+    #[test]
+    fn one_stalled_vote_is_forgotten_once_syncs_are_fast() {
+        let gate = ElectionGate::default();
+        assert_eq!(closed_ms(&gate, 1, false, 5_000), Some(4_000));
+        gate.pace().note_sync(Duration::from_millis(2), Instant::now() + Duration::from_secs(60));
+        assert_eq!(closed_ms(&gate, 1, false, 5_000), Some(16));
     }
 
     #[test]

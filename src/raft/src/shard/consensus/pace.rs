@@ -4,6 +4,7 @@
 
 use parking_lot::Mutex;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// How many readings of the scheduling delay count.
 const READINGS: usize = 8;
@@ -27,6 +28,7 @@ struct Measured {
     lateness: [Duration; READINGS],
     delay: Duration,
     sync: Duration,
+    sync_noted_at: Option<Instant>,
 }
 
 impl Pace {
@@ -43,8 +45,9 @@ impl Pace {
     }
 
     /// Notes the mean duration of the last syncs.
-    pub fn note_sync(&self, mean: Duration) {
-        self.0.lock().sync = mean.min(SYNC_MAX);
+    pub fn note_sync(&self, mean: Duration, now: Instant) {
+        let mut measured = self.0.lock();
+        (measured.sync, measured.sync_noted_at) = (mean.min(SYNC_MAX), Some(now));
     }
 
     /// How long a task waits for a processor.
@@ -64,6 +67,13 @@ impl Pace {
     #[must_use]
     pub fn sync(&self) -> Duration {
         self.0.lock().sync
+    }
+
+    /// The same, if that was measured after `then`.
+    #[must_use]
+    pub fn sync_since(&self, then: Instant) -> Option<Duration> {
+        let measured = self.0.lock();
+        measured.sync_noted_at.filter(|at| *at > then).map(|_| measured.sync)
     }
 
     /// What to add to the timeout of an exchange that needs no disk.
@@ -94,7 +104,7 @@ mod tests {
         assert_eq!(pace.delay(), DELAY_MAX);
 
         (0..READINGS - 1).for_each(|_| pace.note_lateness(ms(1)));
-        pace.note_sync(ms(300));
+        pace.note_sync(ms(300), Instant::now());
         assert_eq!((pace.slack(), pace.slack_with_sync()), (ms(4), ms(1_204)));
     }
 }

@@ -165,6 +165,16 @@ impl ReplicaState {
         self.times().map(|(now, wall)| Ahead::between(now, wall))
     }
 
+    /// How far it is ahead of every node's clock that is known, if that is far.
+    #[must_use]
+    pub fn far_ahead(&self) -> Option<Ahead> {
+        let (now, _) = self.times().filter(|(now, median)| Ahead::between(*now, *median).is_far())?;
+        let nodes: Vec<NodeId> = self.map.borrow().nodes.iter().map(|node| node.id).collect();
+        let (boot_ms, wall_ms) = (self.env.clock.boot_ms(), self.env.clock.wall_ms());
+        let latest = self.readings.lock().fresh(self.replica.node(), wall_ms, &nodes, boot_ms).max()?;
+        Some(Ahead::between(now, WallTime(latest))).filter(|ahead| ahead.is_far())
+    }
+
     fn times(&self) -> Option<(LogTime, WallTime)> {
         let wall_ms = self.median_wall_ms().unwrap_or_else(|| self.env.clock.wall_ms());
 

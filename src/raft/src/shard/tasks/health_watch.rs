@@ -88,7 +88,7 @@ fn look_at_load(context: &Context, calls: usize, now: Instant) {
     let reading =
         load::Reading { calls, syncs: stats.syncs, sync_total_ns: stats.sync_total_ns, delay: pace.delay() };
     if let Some(sync) = context.health.load.lock().read(reading, now) {
-        pace.note_sync(sync);
+        pace.note_sync(sync, now);
     }
     let load = context.health.load();
     match (before.has_slow_syncs, load.has_slow_syncs) {
