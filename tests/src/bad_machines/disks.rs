@@ -88,8 +88,11 @@ pub async fn filled(program: &Path, fills: usize) -> Result<Option<usize>> {
                 length += step;
             }
         }
-        until("the node to notice", WITHIN, async || match cluster.readiness(0).await {
-            Ok((200, why)) => Err(why),
+
+        // It serves on from the segments that its log has set aside.
+        let before = traffic.done();
+        until("more keys, or a refusal", WITHIN, async || match cluster.readiness(0).await {
+            Ok((200, why)) if traffic.done() < before + 600 => Err(why),
             _ => Ok(()),
         })
         .await?;
