@@ -1,6 +1,7 @@
 //! What is said of a run to the history checker, and what it says of the run.
 
-use crate::plan::{self, Plan};
+use crate::fault;
+use crate::plan::Plan;
 use crate::run::Verdict;
 use crate::site::{Site, Struck};
 use hapax_checker::history::{Fault, Header, History, Phase, PlannedFault, Reply};
@@ -30,7 +31,7 @@ pub fn header(plan: &Plan) -> anyhow::Result<Header> {
     header.has_wrong_clocks = plan
         .faults
         .iter()
-        .any(|it| matches!(it.fault, plan::Fault::ClockStep(..) | plan::Fault::ClockFrozen(_)));
+        .any(|it| matches!(it.fault, fault::Fault::ClockStep(..) | fault::Fault::ClockFrozen(_)));
     header.policies = policies(plan.scale)?;
     let drift = plan.drifts.iter().copied().max().unwrap_or(0).max(0);
     let slowest = plan.drifts.iter().copied().min().unwrap_or(0).min(0);
