@@ -92,6 +92,9 @@ async fn a_large_outcome_does_not_wait_behind_large_claims() -> Result<()> {
         let body = format!(r#"{{"operation":"pay","key":"{key}","request":[{}1]}}"#, "1,".repeat(490_000));
         claims.push(http::begin_post(&api, "/v1/claim", &body).await?);
     }
+
+    // By its answer, the node has read the others.
+    tokio::time::timeout(WITHIN, claims[0].readable()).await??;
     let outcome = json!({ "operation": "pay", "key": "held", "token": token, "result": "x".repeat(20_000) });
     ensure!(post(&api, "/v1/complete", &outcome.to_string(), WITHIN).await?.body["reply"] == "completed");
 
