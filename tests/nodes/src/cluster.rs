@@ -518,10 +518,21 @@ impl TestCluster {
         }
     }
 
-    /// What node `i` has logged, in all its lives.
+    /// What node `i` has logged, in all its lives. The last lines of a running node may be missing: see [`Self::logs`].
     #[must_use]
     pub fn log(&self, i: usize) -> String {
         String::from_utf8_lossy(&std::fs::read(self.log_file(i)).unwrap_or_default()).into_owned()
+    }
+
+    /// Waits until the log of node `i` has this text. A thread of its own writes it, so a line may come after its effect.
+    ///
+    /// # Errors
+    /// When that does not happen in time.
+    pub async fn logs(&self, i: usize, text: &str) -> Result<()> {
+        until(&format!("{} to log `{text}`", name(i)), READY_WITHIN, async || {
+            if self.log(i).contains(text) { Ok(()) } else { Err(tail(&self.log_file(i), TAIL_LINES)) }
+        })
+        .await
     }
 
     /// The end of a test that went well: every node that should run does, and none has panicked.

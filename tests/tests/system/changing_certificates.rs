@@ -71,7 +71,7 @@ async fn a_secure_node_with_damaged_records_gets_them_from_its_peers() -> Result
     overwrite_files(cluster.data_dir(2).join("records"))?;
     cluster.launch(2)?;
     cluster.all_ready().await?;
-    ensure!(cluster.log(2).contains("is damaged; set it aside"), "the damage was not noticed");
+    cluster.logs(2, "is damaged; set it aside").await?;
     let read = ledger.check_on_every_node(&cluster).await?;
     ensure!(read == 3 * usize::try_from(ledger.keys())?, "{read}");
     cluster.finish()

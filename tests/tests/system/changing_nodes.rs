@@ -48,8 +48,8 @@ async fn the_only_replica_of_an_idle_shard_passes_its_log_time_on() -> Result<()
     cluster.command().succeeds(&["node", "remove", "node-1", "--timeout", "60s"]).await?;
     cluster.kill(0)?;
     ensure!(ledger.check_on_every_node(&cluster).await? > 0);
-    let log = cluster.log(1);
-    ensure!(log.contains("installed a snapshot shard=0") && !log.contains("log time is held"), "{log}");
+    cluster.logs(1, "installed a snapshot shard=0").await?;
+    ensure!(!cluster.log(1).contains("log time is held"));
     cluster.finish()
 }
 

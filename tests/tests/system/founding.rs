@@ -65,7 +65,7 @@ async fn init_founds_once_when_every_node_has_answered_and_is_audited() -> Resul
     hapax.fails(&["init", "--cluster", &first, "--timeout", "1s"], "node-3").await?;
     hapax.fails(&["claim", "pay", "k", "--cluster", &first, "--timeout", "2s"], "unavailable").await?;
     watcher.fails(&["init"], "forbidden").await?;
-    ensure!(cluster.log(0).contains(WAITING));
+    cluster.logs(0, WAITING).await?;
 
     cluster.launch(2)?;
     // The nodes that are only listed get the permit, too.
@@ -131,7 +131,7 @@ async fn a_job_founds_only_within_a_day_of_its_time_but_lets_a_restored_node_ser
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wiped_founder_waits_and_joins_the_nodes_that_dial_it() -> Result<()> {
     let (cluster, client) = grow_and_wipe(Spec::nodes(1)).await?;
-    ensure!(cluster.log(0).contains("have fallen behind the cluster"));
+    cluster.logs(0, "have fallen behind the cluster").await?;
     cluster.launch(0)?;
     says(&cluster, 0, WAITING).await?;
     cluster.command().fails(&["init", "--timeout", "1s"], &cluster.client_addr(1)).await?;

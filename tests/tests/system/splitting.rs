@@ -187,7 +187,7 @@ mod slow {
         crate::changing_certificates::overwrite_files(cluster.data_dir(founder).join("records"))?;
         cluster.launch(founder)?;
         cluster.all_ready().await?;
-        ensure!(cluster.log(founder).contains("is damaged; set it aside"), "the damage was not noticed");
+        cluster.logs(founder, "is damaged; set it aside").await?;
 
         hapax.succeeds(&["cluster", "set", "--shards", "2", "--wait"]).await?;
         all_kept(&cluster, &keys).await?;

@@ -1,6 +1,6 @@
 //! Certificates as a company's authority issues them, their end, and the limits that come with them.
 
-use super::{WITHIN, logs, text};
+use super::{WITHIN, text};
 use anyhow::{Result, ensure};
 use hapax_client::admin::AdminRequest;
 use hapax_client::{Client, ClientConfig, ErrorCode};
@@ -101,17 +101,17 @@ mod slow {
         reissue(&cluster, (Kind::Client, hapax_tests::certificates::ALL), 1800)?;
         reissue(&cluster, (Kind::Node, "node-1"), 1800)?;
         cluster.launch_all()?;
-        logs(&cluster, 0, "node-1 expires in").await?;
+        cluster.logs(0, "node-1 expires in").await?;
         cluster.all_ready().await?;
         hapax.run(&["status"]).await?;
-        logs(&cluster, 0, "a client's certificate expires soon").await?;
+        cluster.logs(0, "a client's certificate expires soon").await?;
         late.fails(&["status", "--cluster", &cluster.client_addr(0)], "the certificate has expired").await?;
-        logs(&cluster, 0, "refused a certificate that has expired holder=hapax://").await?;
+        cluster.logs(0, "refused a certificate that has expired holder=hapax://").await?;
         // A node takes only a certificate that is still valid.
         cluster.stop(0).await?;
         reissue(&cluster, (Kind::Node, "node-1"), 8)?;
         cluster.launch(0)?;
-        logs(&cluster, 0, "node-1 expired at").await?;
+        cluster.logs(0, "node-1 expired at").await?;
         hapax.fails(&["status"], "the node's certificate has expired").await?;
         cluster.finish()
     }

@@ -1,6 +1,6 @@
 //! What `--check-config` refuses, and what it, the start and `policy set` warn about.
 
-use super::{logs, text};
+use super::text;
 use anyhow::{Result, ensure};
 use hapax_tests::{Spec, TestCluster, program};
 use std::fs;
@@ -58,10 +58,10 @@ async fn a_lax_rule_an_empty_override_and_a_misspelled_level_are_warned_about() 
     let checked =
         hapax.succeeds(&["server", "--config", text(&file)?, "--join", "", "--check-config"]).await?;
     for warning in warnings {
-        logs(&cluster, 0, warning).await?;
+        cluster.logs(0, warning).await?;
         ensure!(checked.stderr.contains(warning), "{checked:?}");
     }
-    logs(&cluster, 0, "serving").await?;
+    cluster.logs(0, "serving").await?;
     let set = hapax.succeeds(&["policy", "set", text(&file)?, "--replaces", "0"]).await?;
     ensure!(set.stderr.contains(warnings[0]), "{set:?}");
     ensure!(hapax.succeeds(&["policy", "show"]).await?.text().contains("lease_ms = 45000"));

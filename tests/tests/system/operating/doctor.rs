@@ -87,7 +87,7 @@ async fn a_node_is_alive_before_it_is_ready_and_its_certificate_is_watched() -> 
             anyone.succeeds(&[&["cert", "node", "node-1"], &by[..]].concat()).await?;
         }
         cluster.launch(0)?;
-        super::logs(&cluster, 0, "waiting for a cluster").await?;
+        cluster.logs(0, "waiting for a cluster").await?;
         anyone.succeeds(&["health", &http]).await?;
         anyone.fails(&["health", "--ready", &http], "is not ready").await?;
         cluster.command().fails(&["health", "--ready", &http], "waiting for a cluster").await?;

@@ -11,7 +11,6 @@ mod runs;
 mod units;
 
 use anyhow::{Context as _, Result};
-use hapax_tests::{TestCluster, until};
 use std::path::Path;
 use std::time::Duration;
 
@@ -19,13 +18,4 @@ const WITHIN: Duration = Duration::from_secs(30);
 
 fn text(path: &Path) -> Result<&str> {
     path.to_str().context("a path is no text")
-}
-
-/// Waits until a node's log has this text.
-async fn logs(cluster: &TestCluster, node: usize, text: &str) -> Result<()> {
-    until(text, WITHIN, async || match std::fs::read_to_string(cluster.log_file(node)) {
-        Ok(log) if log.contains(text) => Ok(()),
-        other => Err(format!("{other:?}")),
-    })
-    .await
 }

@@ -1,6 +1,6 @@
 //! Connections cannot take the files that a node needs for its data.
 
-use super::{WITHIN, logs};
+use super::WITHIN;
 use crate::charges::{charge, claim_and_complete, keep, kept};
 use anyhow::{Result, ensure};
 use hapax_tests::regions::{EU, World};
@@ -49,7 +49,7 @@ async fn a_node_writes_on_while_every_port_has_more_connections_than_it_may_open
     let cluster = world.cluster(EU);
     cluster.launch(0)?;
     cluster.ready(0).await?;
-    logs(cluster, 0, "the limit of open files is too low").await?;
+    cluster.logs(0, "the limit of open files is too low").await?;
     let client = cluster.client().await?;
     keep(&client, "before").await?;
 

@@ -121,7 +121,7 @@ mod long {
         world.sees(US, "that its copy is too old", |route| route.lag_ms.is_none()).await?;
         world.heal();
         world.steady().await?;
-        ensure!(world.cluster(US).log(0).contains("emptying"), "it has kept its copy");
+        world.cluster(US).logs(0, "emptying").await?;
         ensure!(exports_agree(&world).await? == 19);
         world.finish()
     }

@@ -76,7 +76,7 @@ async fn it_stops_and_the_standby_takes_over_with_all_that_it_had() -> Result<()
 
     world.launch_all().await?;
     world.sees(EU, "that it has lost its votes", |route| route.has_lost_votes).await?;
-    ensure!(eu.log(0).contains("set back to a copy"));
+    eu.logs(0, "set back to a copy").await?;
     world.sees(US, "itself serve", |route| route.is_serving).await?;
     let status: RegionStatus = world.ask(US, RegionQuestion::Status).await?;
     ensure!(status.lasting_gaps.len() == 1, "{status:?}");
