@@ -71,7 +71,7 @@ pub use portable::Portable;
 pub use prepare_request::{Prepared, prepare_request};
 pub use prevented::Event;
 pub use quota::{QuotaLedger, QuotaLimits, Quotas};
-pub use read::{ReadAt, read_get, read_lost, read_verb};
+pub use read::{ReadAt, read_get, read_lost, read_outdated, read_verb};
 pub use record::{Record, Settled, State, ViewLevel};
 pub use reply::{Answer, Basis, Reply, Witness};
 pub use request::{Ask, Request};

@@ -12,6 +12,7 @@ use crate::policy::Mode;
 use crate::record::Record;
 use crate::regions::Gap;
 use crate::reply::Reply;
+use crate::seen_doubt::GapsOver;
 use crate::time::LogTime;
 use crate::token::Token;
 use crate::transition::{At, Change, Transition, decide, known_format};
@@ -53,18 +54,26 @@ pub fn read_verb(found: Option<&Record>, command: &Command, at: ReadAt) -> Optio
     (first == second).then_some(first)
 }
 
+/// The reply to a verdict on a doubt that was seen before one of the `gaps`. `None` for every other command.
+#[must_use]
+pub fn read_outdated(
+    found: Option<&Record>,
+    command: &Command,
+    at: ReadAt,
+    gaps: impl FnOnce() -> GapsOver,
+) -> Option<Reply> {
+    let Verb::ResolveSeen(verdict) = &command.verb else { return None };
+    let settled = found.and_then(|record| record.settle(at.latest()));
+    verdict.is_outdated(settled.as_deref(), &gaps()).then_some(Reply::Changed)
+}
+
 /// The reply to a claim that may have run in a part of the log that a restore or a recovery has `lost`: it was first sent before
-/// that, and would be granted. Or to a verdict on a doubt that was seen before that. `None` for every other command.
+/// that, and would be granted. `None` for every other command.
 ///
 /// As in the gap of a route, only a record that was granted or resolved since then clears it. From command format 5, apply
 /// judges such a claim.
 #[must_use]
 pub fn read_lost(found: Option<&Record>, command: &Command, at: ReadAt, lost: Gap) -> Option<Reply> {
-    if let Verb::ResolveSeen(verdict) = &command.verb {
-        let settled = found.and_then(|record| record.settle(at.latest()));
-        return verdict.is_outdated(settled.as_deref(), [lost]).then_some(Reply::Changed);
-    }
-
     let Verb::Claim(claim) = &command.verb else { return None };
     if command.format >= crate::regions::losses::FORMAT || claim.first_sent?.as_wall_time() >= lost.end {
         return None;

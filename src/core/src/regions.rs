@@ -32,7 +32,7 @@ pub mod votes;
 pub use crate::record::ancestry;
 pub use crate::route;
 pub use ancestry::{Ancestry, Conflicts, Dot, GapOrder, Run, RunDetail, Suspect, Vector};
-pub use gap::{GapReply, date_doubt, date_view, gap_reply, is_undated};
+pub use gap::{GapReply, gap_reply, is_undated};
 pub use key_time::key_time;
 pub use losses::{Closing, GapSource, GapStatus, KnownGaps, Losses};
 pub use route::{Prefix, Route, RouteSettings, Side};

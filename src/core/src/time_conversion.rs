@@ -123,6 +123,12 @@ impl Ahead {
         let age_ms = self.wall.after(self.ms).left_at(past.as_wall_time());
         past.as_wall_time().before(if self.is_noticed() { self.ms + age_ms / 19 } else { 0 })
     }
+
+    /// The latest that log time may have shown at a wall time. It stays the same while the shard falls back.
+    #[must_use]
+    pub fn latest_log_time(self, then: WallTime) -> LogTime {
+        then.as_log_time().after(if self.is_noticed() { self.ms + self.wall.left_at(then) / 20 } else { 0 })
+    }
 }
 
 impl Record {

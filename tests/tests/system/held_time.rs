@@ -5,9 +5,9 @@ use crate::backup::restored;
 use crate::charges::{charge, claim, complete, granted, keep, kept};
 use anyhow::{Context as _, Result, ensure};
 use hapax_client::request::{CompleteAsk, GetAsk};
-use hapax_client::{ClaimReply, Client, GetReply, LogTime};
+use hapax_client::{ClaimReply, ClaimRequest, Client, GetReply, LogTime, Replied};
 use hapax_tests::bad_machines::clocks;
-use hapax_tests::{Spec, TestCluster, program};
+use hapax_tests::{Spec, TestCluster, program, until};
 use std::fs;
 use std::time::Duration;
 
@@ -95,6 +95,34 @@ async fn an_import_lasts_as_long_where_log_time_is_ahead() -> Result<()> {
     new.command().succeeds(&["import", &file.display().to_string()]).await?;
     kept(&new.client().await?, "paid").await?;
     new.finish().and(old.finish())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gap_outdates_a_doubt_also_where_log_time_is_ahead_of_its_end() -> Result<()> {
+    let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).faulty())?;
+    launch_ahead(&cluster, 3_600_000).await?;
+    let (client, hapax) = (cluster.client().await?, cluster.command());
+    let request = ClaimRequest::new(charge("lapsed")?).lease(Duration::from_secs(1));
+    let doubt = || {
+        until("a doubt", Duration::from_secs(30), async || match client.claim(request.clone()).await {
+            Ok(Replied { reply: ClaimReply::InDoubt(doubt), .. }) => Ok(doubt),
+            other => Err(format!("{other:?}")),
+        })
+    };
+    let before = doubt().await?;
+    hapax.succeeds(&["gap", "declare", "--reason", "snapshot"]).await?;
+    let after = doubt().await?;
+    ensure!(after.since > before.since, "{before:?}, and then {after:?}");
+
+    for (seen, is_released) in [(before, false), (after, true)] {
+        let line = format!(
+            "resolve payments.charge lapsed --tenant acme --release --reason none --token {} --since-ms {}",
+            seen.token, seen.since.0
+        );
+        let ran = hapax.run(&Vec::from_iter(line.split(' '))).await?;
+        ensure!((ran.status == 0) == is_released, "{ran:?}");
+    }
+    cluster.finish()
 }
 
 /// A cluster with a small lag, and a result that expires before it has caught up.

@@ -17,6 +17,7 @@ use crate::policy::Policy;
 use crate::protect;
 use crate::record::{Record, State};
 use crate::reply::Reply;
+use crate::seen_doubt::GapsOver;
 use crate::time::{LogTime, WallTime};
 use crate::token::Token;
 use crate::transition::{At, Change, Transition, decide, decide_in};
@@ -135,7 +136,8 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
             (decided, _) => gap::check(decided, (claim, command), found, site),
         },
         Verb::ResolveSeen(it)
-            if it.is_outdated(found, site.table.gaps(&command.address).map(|(_, gap)| gap)) =>
+            if it
+                .is_outdated(found, &GapsOver::of(site.table.gaps(&command.address).map(|(_, gap)| gap))) =>
         {
             Transition::keep(Reply::Changed)
         }

@@ -31,7 +31,7 @@ use crate::token::Token;
 use crate::transition::{Change, Transition, decide_in};
 use crate::verbs::claim::{AHEAD_MAX_MS, is_same_request, shadow, too_old_at};
 use crate::verbs::complete::{completed, leaves_doubt};
-use crate::view::{StateKind, View};
+use crate::view::StateKind;
 
 /// The field of a refusal that a gap causes.
 pub(super) const FIELD: &str = "gap";
@@ -184,28 +184,6 @@ impl Gap {
             || resolved.is_some_and(|it| ahead.earliest_wall_time(it.at) >= self.end);
         (!is_cleared || format < 4 || is_same_request(record, claim, format)).then_some(is_cleared)
     }
-}
-
-/// Dates the doubt in a reply no earlier than the end of each gap that its token is from: later attempts may have run until then.
-/// Callers wait for a doubt to reach a certain age before they trust a lookup.
-pub fn date_doubt(reply: &mut Reply, gaps: impl FnOnce() -> Vec<Gap>) {
-    match reply {
-        Reply::InDoubt(doubt) => doubt.since = not_before(doubt.since, doubt.token, &gaps()),
-        Reply::Granted(Granted { shadow_of: Some(real), .. }) => date_doubt(real, gaps),
-        Reply::State(view) => date_view(view, gaps),
-        _ => {}
-    }
-}
-
-/// The same for a view.
-pub fn date_view(view: &mut View, gaps: impl FnOnce() -> Vec<Gap>) {
-    if view.state == StateKind::InDoubt {
-        view.since = view.since.map(|since| not_before(since, view.token, &gaps()));
-    }
-}
-
-fn not_before(since: LogTime, token: Token, gaps: &[Gap]) -> LogTime {
-    gaps.iter().filter(|gap| token < gap.floor).map(|gap| gap.end.as_log_time()).fold(since, LogTime::max)
 }
 
 /// What a claim gets, given what it would get without gaps.

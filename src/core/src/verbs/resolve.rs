@@ -12,7 +12,7 @@ use crate::error::Invalid;
 use crate::outcome::OutcomeClass;
 use crate::record::{Completed, InDoubt, Open, OpenCause, Record, Resolution, Spent, State};
 use crate::reply::Reply;
-use crate::seen_doubt::IfUnchanged;
+use crate::seen_doubt::{GapsOver, IfUnchanged};
 use crate::transition::{Scene, Transition};
 use crate::verbs::{Owner, complete};
 
@@ -66,7 +66,7 @@ pub(crate) fn apply(resolve: &Resolve, scene: &Scene<'_>) -> Transition {
 
 /// The same, for a doubt that is as it was seen. Gaps are checked where they are known.
 pub(crate) fn apply_seen(verdict: &IfUnchanged<Resolve>, scene: &Scene<'_>) -> Transition {
-    if verdict.is_outdated(scene.found, []) {
+    if verdict.is_outdated(scene.found, &GapsOver::default()) {
         Transition::keep(Reply::Changed)
     } else {
         apply(&verdict.resolve, scene)

@@ -1,9 +1,11 @@
 //! Claims and doubts after a restore, a recovery or a failover has lost the end of a log.
 
 use crate::world::*;
-use hapax_core::regions::{Gap, date_doubt};
+use hapax_core::regions::Gap;
+use hapax_core::seen_doubt::{GapsOver, date_doubt};
 use hapax_core::{
-    Command, LogTime, ReadAt, ReadRights, Reply, StateKind, Token, Verb, WallTime, read_get, read_lost,
+    Ahead, Command, LogTime, ReadAt, ReadRights, Reply, StateKind, Token, Verb, WallTime, read_get,
+    read_lost, read_outdated,
 };
 
 const END: u64 = 10 * LEASE;
@@ -71,7 +73,7 @@ fn a_doubt_from_before_a_gap_is_no_older_than_its_end() {
     let got = read_get(world.record(), None, ReadRights::READER, at(END + 1)).unwrap();
 
     let since = |mut reply: Reply, gap: Gap| {
-        date_doubt(&mut reply, || vec![gap]);
+        date_doubt(&mut reply, || GapsOver::of([gap]));
         match reply {
             Reply::InDoubt(doubt) => doubt.since.0,
             Reply::State(view) => view.since.unwrap().0,
@@ -91,9 +93,33 @@ fn a_doubt_that_was_seen_before_the_loss_has_changed() {
     world.run(1, &mark(token, 1));
 
     let lost = |since| {
-        read_lost(world.record(), &resolve_release_since(token, since), at(END + 1), lost_after(token))
+        let gaps = || GapsOver::of([lost_after(token)]);
+        read_outdated(world.record(), &resolve_release_since(token, since), at(END + 1), gaps)
     };
     assert_eq!((lost(1 + LEASE), lost(END)), (Some(Reply::Changed), None));
+}
+
+#[test]
+fn the_date_of_a_doubt_holds_still_while_log_time_falls_back_to_the_clocks() {
+    const AHEAD: u64 = 3_600_500;
+    let mut world = World::new();
+    let token = world.grant(AHEAD, &claim(1));
+    world.run(AHEAD, &mark(token, 1));
+    let doubt = world.run(AHEAD + END, &claim(2));
+
+    for (elapsed, error) in [(0, 0), (20_000, 300), (600_000, 7)] {
+        let now = END + AHEAD + elapsed * 19 / 20 + error;
+        let ahead = Ahead::between(LogTime(now), WallTime(END + elapsed));
+        let gaps = || GapsOver { gaps: vec![lost_after(token)], ahead };
+        let mut dated = doubt.clone();
+        date_doubt(&mut dated, gaps);
+        let shown = END + AHEAD + 1_500;
+        assert!(matches!(&dated, Reply::InDoubt(it) if it.since.0 == shown), "{dated:?}");
+
+        let verdict =
+            |since| read_outdated(world.record(), &resolve_release_since(token, since), at(now), gaps);
+        assert_eq!((verdict(AHEAD + LEASE), verdict(shown)), (Some(Reply::Changed), None));
+    }
 }
 
 /// A doubt, as a restore brings it back.

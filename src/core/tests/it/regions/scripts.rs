@@ -23,7 +23,8 @@ use crate::scripts::{Failure, Script, duration};
 use crate::tell;
 use crate::world::{address_of, command};
 use goldenscript::{ArgumentConsumer, Context, Runner};
-use hapax_core::regions::{Duty, RegionVerb, RouteSettings, Run, SettleSeen, Side, date_view};
+use hapax_core::regions::{Duty, RegionVerb, RouteSettings, Run, SettleSeen, Side};
+use hapax_core::seen_doubt::{GapsOver, date_view};
 use hapax_core::seen_doubt::{IfUnchanged, SeenDoubt};
 use hapax_core::{Address, Command, LogTime, Record, Reply, Token, Verb, ViewLevel, WallTime};
 use std::collections::{BTreeMap, BTreeSet};
@@ -129,7 +130,7 @@ impl Regions {
             "look" => {
                 let mut view =
                     region.record(&address).ok_or("no record")?.view(region.now, ViewLevel::Summary);
-                date_view(&mut view, || Vec::from_iter(region.route.gap));
+                date_view(&mut view, || GapsOver::of(region.route.gap));
                 self.seen = SeenDoubt::of(&view);
                 return Ok(String::new());
             }

@@ -19,6 +19,7 @@ use crate::shard::consensus::running_claims::RunningClaims;
 use hapax_core::facts::Facts;
 use hapax_core::prevented::Event;
 use hapax_core::regions::{Gap, KnownGaps, Losses, ShardRoutes};
+use hapax_core::seen_doubt::GapsOver;
 use hapax_core::split::ShardSplit;
 use hapax_core::{
     Address, Ahead, Change, Command, Lag, LogTime, Record, Reply, ShardState, State, Step, Verb, WallTime,
@@ -257,10 +258,10 @@ impl ReplicaState {
 
     /// That, and the gaps of routes over an address.
     #[must_use]
-    pub fn gaps(&self, address: &Address) -> Vec<Gap> {
+    pub fn gaps(&self, address: &Address) -> GapsOver {
         let table = self.routes.table();
         let of_routes = table.iter().flat_map(|table| table.gaps(address)).map(|(_, gap)| gap);
-        of_routes.chain(self.lost()).collect()
+        GapsOver { gaps: of_routes.chain(self.lost()).collect(), ahead: self.ahead().unwrap_or_default() }
     }
 
     /// Notes that this follower received something from its leader.

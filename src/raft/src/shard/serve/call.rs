@@ -102,6 +102,12 @@ impl QueuedCall {
         matches!(&self.work, Work::Command { command, .. } if matches!(command.verb, Verb::Claim(_)))
     }
 
+    /// Whether it must be judged by its record before it is proposed, and so waits for the commands ahead of it on its address.
+    #[must_use]
+    pub fn looks_first(&self) -> bool {
+        self.command().is_none_or(|command| matches!(command.verb, Verb::Claim(_) | Verb::ResolveSeen(_)))
+    }
+
     /// The revision that it claims, if any.
     #[must_use]
     pub fn revision(&self) -> Option<u64> {

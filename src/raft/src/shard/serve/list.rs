@@ -45,7 +45,7 @@ pub fn page(shard: &ReplicaState, read: &RangeRead) -> Result<(Reply, Witness), 
 fn listed(shard: &ReplicaState, ask: &ListAsk) -> Result<Rows<Row>, Refusal> {
     rows(shard, ask, ask.state == Some(StateKind::InDoubt), |address, record, now| {
         let mut view = record.view(now, ViewLevel::Summary);
-        hapax_core::regions::date_view(&mut view, || shard.gaps(address));
+        hapax_core::seen_doubt::date_view(&mut view, || shard.gaps(address));
         let is_in = |state| state == view.state || (state == StateKind::InDoubt && view.is_erased_doubt());
         let is_wanted = view.state != StateKind::Absent && ask.state.is_none_or(is_in);
         is_wanted.then(|| (size_bytes(address, &view), Row { address: address.clone(), view }))

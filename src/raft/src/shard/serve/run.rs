@@ -17,6 +17,7 @@ use crate::shard::serve::scheduler::decide::Seen;
 use crate::shard::serve::scheduler::{Action, AppliedEntry, EntryError, Event, Now, ReplicaView, Scheduler};
 use hapax_core::quota::QuotaLimits;
 use hapax_core::regions::{Admission, Duty, Gap};
+use hapax_core::seen_doubt::GapsOver;
 use hapax_core::{Address, Basis, Command, ErrorCode, LeaderHint, LogTime, Record, Refusal, Reply};
 use hapax_host::stop::Stopping;
 use hapax_store::log::{Log, Purpose};
@@ -52,7 +53,7 @@ impl ReplicaView for LiveReplica {
         self.shard.lost()
     }
 
-    fn gaps(&self, address: &Address) -> Vec<Gap> {
+    fn gaps(&self, address: &Address) -> GapsOver {
         self.shard.gaps(address)
     }
 

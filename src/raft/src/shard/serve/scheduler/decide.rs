@@ -1,9 +1,9 @@
 //! Decides what a call needs, from the record that it finds.
 
+use super::ReplicaView;
 use super::waiting::Waiting;
 use crate::shard::serve::call::Work;
 use hapax_core::facts::Facts;
-use hapax_core::regions::Gap;
 use hapax_core::{Address, LogTime, ReadAt, Record, Reply, State, StateKind, Token};
 use hapax_store::records::AppliedMeta;
 use std::sync::Arc;
@@ -71,14 +71,14 @@ pub enum Decision {
     Page,
 }
 
-/// Decides from the applied state and the leader's log time, `stamp`. The shard may have `lost` a part of its log.
+/// Decides from the applied state and the leader's log time, `stamp`.
 #[must_use]
 pub fn decide(
     waiting: &Waiting,
     seen: &Seen,
     stamp: LogTime,
     now: Instant,
-    lost: impl Fn() -> Option<Gap>,
+    replica: &dyn ReplicaView,
 ) -> Decision {
     let found = seen.found.as_deref();
     let at = ReadAt { applied: seen.time, stamp };
@@ -88,8 +88,11 @@ pub fn decide(
     let lags = || !waiting.is_ticked && seen.time.after(LAG_MAX_MS) < stamp;
     match &waiting.call.work {
         Work::Command { command, .. } => {
-            let if_lost = || hapax_core::read_lost(found, command, at, lost()?);
-            let Some(reply) = hapax_core::read_verb(found, command, at).or_else(if_lost) else {
+            let if_lost = || hapax_core::read_lost(found, command, at, replica.lost()?);
+            let if_outdated =
+                || hapax_core::read_outdated(found, command, at, || replica.gaps(&command.address));
+            let Some(reply) = hapax_core::read_verb(found, command, at).or_else(if_lost).or_else(if_outdated)
+            else {
                 return Decision::Propose;
             };
             if let (Reply::InFlight(_), Some(holder)) = (&reply, holder()) {

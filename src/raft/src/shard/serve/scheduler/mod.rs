@@ -37,6 +37,7 @@ use entries::{Entry, Ticking};
 use hapax_core::facts::Facts;
 use hapax_core::quota::QuotaLimits;
 use hapax_core::regions::{Admission, Gap};
+use hapax_core::seen_doubt::GapsOver;
 use hapax_core::{
     Address, Answer, Basis, Command, ErrorCode, LeaderHint, LogTime, Record, Refusal, Reply, Witness,
 };
@@ -130,8 +131,8 @@ pub trait ReplicaView {
         None
     }
     /// That, and the gaps of routes over an address.
-    fn gaps(&self, _: &Address) -> Vec<Gap> {
-        Vec::new()
+    fn gaps(&self, _: &Address) -> GapsOver {
+        GapsOver::default()
     }
     /// Which calls the shard's routes let it serve for an address, by this stamp and by the wall clock.
     fn admission(&self, _: &Address, _stamp: LogTime) -> Admission {
@@ -181,7 +182,7 @@ impl Now<'_> {
     /// A doubt is reported as no older than the gaps that may hide its last attempts.
     fn date_doubt(&self, call: &QueuedCall, reply: &mut Reply) {
         if let Some(address) = call.address() {
-            hapax_core::regions::date_doubt(reply, || self.replica.gaps(address));
+            hapax_core::seen_doubt::date_doubt(reply, || self.replica.gaps(address));
         }
     }
 
@@ -380,7 +381,7 @@ impl Scheduler {
     /// Finds a call's position among those on its address.
     fn admit(&mut self, id: CallId, now: &Now<'_>) {
         let Some(waiting) = self.calls.get(id) else { return };
-        let looks_first = waiting.call.is_claim() || !matches!(waiting.call.work, Work::Command { .. });
+        let looks_first = waiting.call.looks_first();
         let line = waiting.call.address().and_then(|address| self.lines.get_mut(address));
         match line {
             Some(line) if line.is_blocked(looks_first) => line.blocked.push_back(id),
@@ -428,7 +429,7 @@ impl Scheduler {
         if !seen.is_owned {
             return self.refuse(id, hapax_core::split::moved());
         }
-        match decide(waiting, &seen, now.stamp(), now.at, || now.replica.lost()) {
+        match decide(waiting, &seen, now.stamp(), now.at, now.replica) {
             Decision::Reply(mut reply, facts) => {
                 now.date_doubt(&waiting.call, &mut reply);
                 if self.notes.add(&waiting.call, &reply, &facts)
@@ -485,7 +486,7 @@ impl Scheduler {
                 line.blocked.pop_front();
                 continue;
             };
-            let looks_first = waiting.call.is_claim() || !matches!(waiting.call.work, Work::Command { .. });
+            let looks_first = waiting.call.looks_first();
             if line.stalled.is_some() || (looks_first && line.commands > 0) {
                 break;
             }
