@@ -44,9 +44,11 @@ pub fn choose(
     let load = |replica: &ReplicaId| loads.get(&replica.node()).copied();
     let can_lead = |replica: &&ReplicaId| load(replica).is_some();
     let has_slow_syncs = |replica: &&ReplicaId| load(replica).flatten().is_some_and(|it| it.has_slow_syncs);
-    // Where all are slow, none is worse than another, and a hand-over costs most.
+    // Where all are slow, none is worse than another, and a hand-over costs most. But one node must not do the work of all.
     let are_all_slow = voters.iter().chain([&leader]).filter(can_lead).all(|it| has_slow_syncs(&it));
-    if are_all_slow && voters.contains(&leader) {
+    let is_crowded =
+        Some(leader.node()) == gathering && load(&leader).flatten().is_some_and(|load| load.wants_spread);
+    if are_all_slow && !is_crowded && voters.contains(&leader) {
         return leader;
     }
     let is_fit = |replica: &&ReplicaId| can_lead(replica) && (are_all_slow || !has_slow_syncs(replica));
@@ -66,6 +68,7 @@ mod tests {
     const CALM: Option<Load> = Some(Load { wants_spread: false, has_slow_syncs: false });
     const BUSY: Option<Load> = Some(Load { wants_spread: true, has_slow_syncs: false });
     const SLOW: Option<Load> = Some(Load { wants_spread: false, has_slow_syncs: true });
+    const STARVED: Option<Load> = Some(Load { wants_spread: true, has_slow_syncs: true });
     const OLD: Option<Load> = None;
 
     fn node(n: usize) -> NodeId {
@@ -98,14 +101,15 @@ mod tests {
         assert_eq!(chosen(0, &[(0, BUSY), (1, SLOW), (2, CALM)]), 0, "no reason to move");
         assert_eq!(chosen(1, &[(0, SLOW), (1, SLOW), (2, SLOW)]), 1);
         assert_eq!(chosen(0, &[(0, SLOW), (1, SLOW)]), 0);
+        assert_eq!(chosen(0, &[(0, STARVED), (1, STARVED), (2, SLOW)]), 1, "they share the work");
         assert_eq!(chosen(1, &[(1, SLOW), (2, OLD)]), 1, "the old node would hand it back");
     }
 
     #[test]
     fn the_chosen_leader_chooses_itself() {
-        let states = [None, Some(CALM), Some(BUSY), Some(SLOW), Some(OLD)];
-        for number in 0..125 {
-            let state = |n: usize| Some((n, states[number / [1, 5, 25][n] % 5]?));
+        let states = [None, Some(CALM), Some(BUSY), Some(SLOW), Some(STARVED), Some(OLD)];
+        for number in 0..216 {
+            let state = |n: usize| Some((n, states[number / [1, 6, 36][n] % 6]?));
             let loads: Vec<_> = (0..3).filter_map(state).collect();
             for (leader, _) in &loads {
                 let next = chosen(*leader, &loads);

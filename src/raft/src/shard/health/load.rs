@@ -76,15 +76,16 @@ impl LoadWatch {
     }
 
     /// Whether it is becoming slow, or has just become so. Its peers may be in the same state, so it cannot tell who should lead.
+    /// A busy node shares its work all the same.
     #[must_use]
     pub fn is_slowing(&self, now: Instant) -> bool {
-        self.slowing_at.is_some_and(|at| now - at < PEER_REPORT_DELAY_MAX)
+        !self.is_busy() && self.slowing_at.is_some_and(|at| now - at < PEER_REPORT_DELAY_MAX)
     }
 
-    /// Whether the node has many calls.
+    /// Whether the node has many calls, or too little processor time for those that it lets in.
     #[must_use]
     pub fn is_busy(&self) -> bool {
-        self.busy.value
+        self.busy.value || self.starved.value
     }
 
     /// Whether it is slow for lack of a processor.
