@@ -6,6 +6,7 @@
 //! Contract: pure. There is no limit until the node is overloaded. It then falls by a quarter in each interval with overload, and rises
 //! by an eighth in each other one.
 
+use hapax_core::{ErrorCode, Refusal};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -17,6 +18,13 @@ pub const CLAIMS_MIN: usize = 16;
 pub const CLAIMS_MAX: usize = 1 << 17;
 /// How often the limit changes.
 const CHANGE_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The refusal of a claim that the node has no processor time for.
+#[must_use]
+pub fn refusal() -> Refusal {
+    let refusal = Refusal::definite(ErrorCode::Overloaded, "the node lacks processor time for more claims");
+    Refusal { field: Some(FIELD.to_owned()), ..refusal }
+}
 
 /// The limit on claims.
 #[derive(Debug, Default)]

@@ -27,18 +27,9 @@ pub(crate) enum Purpose {
 impl Purpose {
     pub(crate) fn of(ask: &Ask) -> Self {
         match ask {
-            Ask::Renew(_) | Ask::Complete(_) | Ask::Release(_) | Ask::ReleaseUnknown(_) | Ask::GiveUp(_) => {
-                Self::Holder
-            }
             Ask::Claim(_) => Self::Claim,
-            Ask::Resolve(_)
-            | Ask::ResolveSeen(_)
-            | Ask::Correct(_)
-            | Ask::Forget(_)
-            | Ask::Get(_)
-            | Ask::List(_)
-            | Ask::Import(_)
-            | Ask::Export(_) => Self::Call,
+            _ if ask.is_of_holder() => Self::Holder,
+            _ => Self::Call,
         }
     }
 }

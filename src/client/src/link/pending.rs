@@ -5,7 +5,7 @@ use super::{Outgoing, overloaded, unexpected};
 use crate::env::Instant;
 use crate::error::Error;
 use crate::throttle::{self, Throttle};
-use hapax_core::{ErrorCode, Refusal};
+use hapax_core::ErrorCode;
 use hapax_wire::client::ToClient;
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -65,9 +65,7 @@ impl Pending {
             return Err(overloaded());
         }
         if purpose == Purpose::Claim && table.taken.claims >= table.throttle.limit(now) {
-            let refusal =
-                Refusal::definite(ErrorCode::Overloaded, "the node lacks processor time for more claims");
-            return Err(Refusal { field: Some(throttle::FIELD.to_owned()), ..refusal }.into());
+            return Err(throttle::refusal().into());
         }
         table.last_id += 1;
         let id = table.last_id;

@@ -23,12 +23,6 @@ use tokio::sync::watch;
 /// A change of the map under way.
 pub type MapChange = Pin<Box<dyn Future<Output = Result<Map, Refusal>> + Send>>;
 
-/// The refusal of a claim by a node that [is overloaded](Service::is_overloaded).
-pub(crate) fn without_processor_time() -> Refusal {
-    let refusal = Refusal::definite(ErrorCode::Overloaded, "the node lacks processor time for more claims");
-    Refusal { field: Some(hapax_client::throttle::FIELD.to_owned()), ..refusal }
-}
-
 /// A node as used by its ports.
 pub trait Service: Send + Sync + 'static {
     /// Submits calls. Never blocks; each call is answered exactly once through its caller.

@@ -205,7 +205,7 @@ async fn answer(
     };
     if let Some(None) = turn {
         body::skip(request).await;
-        return Ok(api.refuse(&crate::service::without_processor_time()));
+        return Ok(api.refuse(&hapax_client::throttle::refusal()));
     }
 
     let served = async {

@@ -4,7 +4,6 @@ use super::handshake::{self, Accepted, NoHandshake};
 use super::outbox::{End, Item, Outbox, Sink};
 use super::{Phase, Shared, writer};
 use crate::security::Identified;
-use crate::service::without_processor_time;
 use crate::service::{MapChange, Service, Watches};
 use crate::telemetry::inspect;
 use hapax_client::throttle;
@@ -515,8 +514,9 @@ impl<S: Service> Reader<'_, S> {
             let refusal = match () {
                 () if at >= allowed => Some(refusals::over_rate()),
                 () if in_flight >= limit => Some(refusals::over_calls_in_flight()),
-                () => (is_overloaded && is_claim && in_flight >= throttle::CLAIMS_MIN)
-                    .then(without_processor_time),
+                () => {
+                    (is_overloaded && is_claim && in_flight >= throttle::CLAIMS_MIN).then(throttle::refusal)
+                }
             };
             if let Some(refusal) = refusal {
                 let answer = Answer::refused(refusal.clone());
