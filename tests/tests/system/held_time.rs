@@ -5,7 +5,7 @@ use crate::backup::restored;
 use crate::charges::{charge, claim, complete, granted, keep, kept};
 use anyhow::{Context as _, Result, ensure};
 use hapax_client::request::{CompleteAsk, GetAsk};
-use hapax_client::{ClaimReply, ClaimRequest, Client, GetReply, LogTime, Replied};
+use hapax_client::{ClaimReply, ClaimRequest, Client, GetReply, LogTime, Replied, fingerprint};
 use hapax_tests::bad_machines::clocks;
 use hapax_tests::{Spec, TestCluster, program, until};
 use std::fs;
@@ -102,7 +102,9 @@ async fn a_gap_outdates_a_doubt_also_where_log_time_is_ahead_of_its_end() -> Res
     let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).faulty())?;
     launch_ahead(&cluster, 3_600_000).await?;
     let (client, hapax) = (cluster.client().await?, cluster.command());
-    let request = ClaimRequest::new(charge("lapsed")?).lease(Duration::from_secs(1));
+    let request = ClaimRequest::new(charge("lapsed")?)
+        .fingerprint(fingerprint::bytes(b"x"))
+        .lease(Duration::from_secs(1));
     let doubt = || {
         until("a doubt", Duration::from_secs(30), async || match client.claim(request.clone()).await {
             Ok(Replied { reply: ClaimReply::InDoubt(doubt), .. }) => Ok(doubt),

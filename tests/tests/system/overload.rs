@@ -61,6 +61,13 @@ async fn duplicates_leave_room_for_the_holder_that_they_wait_for() -> Result<()>
     };
     ensure!(refused.text.contains("connection limit"), "{refused:?}");
 
+    // The SDKs send a holder's calls in batches, beside claims.
+    let renewal = json!({ "verb": "renew", "operation": "pay", "key": "k", "token": token, "seq": 1 });
+    let batch =
+        json!({ "calls": [renewal, { "verb": "claim", "operation": "pay", "key": "new", "request": 1 }] });
+    let answers = post(&api, "/v1/batch", &batch.to_string(), WITHIN).await?.body["answers"].clone();
+    ensure!(answers[0]["reply"] == "renewed" && answers[1]["reply"] == "overloaded", "{answers}");
+
     let outcome = json!({ "operation": "pay", "key": "k", "token": token, "result": 1 }).to_string();
     ensure!(post(&api, "/v1/complete", &outcome, WITHIN).await?.body["reply"] == "completed");
     cluster.finish()

@@ -12,10 +12,12 @@ use super::{Api, calls};
 use crate::security::Identified;
 use axum::extract::{Extension, Request, State};
 use axum::response::Response;
-use hapax_core::{Answer, Refusal, limits};
+use hapax_client::throttle;
+use hapax_core::{Answer, Ask, Refusal, limits};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::sync::Arc;
+use tokio::time::sleep;
 #[cfg(test)]
 use utoipa::ToSchema;
 
@@ -38,10 +40,15 @@ pub(super) struct Answers {
     answers: Vec<Box<RawValue>>,
 }
 
-/// Serves `POST /v1/batch`.
+/// Why the connection of a batch may serve only holders, if so.
+#[derive(Clone)]
+pub(super) struct OverLimit(pub(super) Option<Refusal>);
+
+/// Serves `POST /v1/batch`. A holder's call waits for no claim beside it: that is refused instead.
 pub(super) async fn serve(
     State(api): State<Arc<Api>>,
     Extension(caller): Extension<Identified>,
+    Extension(OverLimit(over_limit)): Extension<OverLimit>,
     request: Request,
 ) -> Response {
     let (trace, version) = (TraceContext::of(request.headers()), request.version());
@@ -50,9 +57,28 @@ pub(super) async fn serve(
         Ok(read) => read,
         Err(refusal) => return api.refuse(&refusal),
     };
+
+    let has = |is_it: fn(&Ask) -> bool| asked.iter().flatten().any(|it| is_it(&it.request.ask));
+    let (has_holder, is_claim) = (has(Ask::is_of_holder), |ask: &Ask| matches!(ask, Ask::Claim(_)));
+    if let Some(refusal) = over_limit.as_ref().filter(|_| !has_holder) {
+        sleep(api.intake.surplus_backoff()).await;
+        return api.refuse(refusal);
+    }
+    let turn = match (has(is_claim), has_holder) {
+        (false, _) => None,
+        (true, true) => api.intake.free_turn(api.backend.is_overloaded()),
+        (true, false) => api.intake.turn(api.backend.is_overloaded()).await,
+    };
+    let admitted = |asked: Asked| match (&asked.request.ask, &over_limit) {
+        (ask, Some(refusal)) if !ask.is_of_holder() => Err(refusal.clone()),
+        (ask, _) if is_claim(ask) && turn.is_none() => Err(throttle::refusal()),
+        _ => Ok(asked),
+    };
+
     let mut requests = Vec::new();
     let mut refused = Vec::new();
     for call in asked {
+        let call = call.and_then(|it| admitted(it).inspect_err(|it| api.metrics.operations.refused(it)));
         refused.push(call.map(|asked| requests.push(asked.request)).err());
     }
     let mut answered =

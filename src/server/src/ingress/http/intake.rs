@@ -10,6 +10,11 @@ use tokio::time::{Instant, sleep, timeout};
 /// and needs its turn no more.
 const TURN_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// How late a connection beyond the limit is refused, without and with overload. Its caller may open the next at once, and each
+/// costs processor time.
+const SURPLUS_BACKOFF: Duration = Duration::from_millis(250);
+const OVERLOAD_BACKOFF: Duration = Duration::from_secs(4);
+
 /// The claims of a port.
 pub(super) struct Intake {
     free: Semaphore,
@@ -32,14 +37,24 @@ impl Intake {
 
     /// Waits for the turn of a claim; `None` if it does not come in time.
     pub(super) async fn turn(&self, is_overloaded: bool) -> Option<Turn<'_>> {
-        self.follow(is_overloaded, 0);
+        if let Some(turn) = self.free_turn(is_overloaded) {
+            return Some(turn);
+        }
         timeout(TURN_TIMEOUT, self.free.acquire()).await.ok()?.ok()?.forget();
         Some(Turn(self))
     }
 
-    /// Whether the node has lacked processor time lately.
-    pub(super) fn is_limited(&self) -> bool {
-        self.state.lock().throttle.limit(Instant::now()) < CLAIMS_MAX
+    /// A turn that is free now.
+    pub(super) fn free_turn(&self, is_overloaded: bool) -> Option<Turn<'_>> {
+        self.follow(is_overloaded, 0);
+        self.free.try_acquire().ok()?.forget();
+        Some(Turn(self))
+    }
+
+    /// How long the refusal of a connection beyond the limit waits.
+    pub(super) fn surplus_backoff(&self) -> Duration {
+        let is_limited = self.state.lock().throttle.limit(Instant::now()) < CLAIMS_MAX;
+        if is_limited { OVERLOAD_BACKOFF } else { SURPLUS_BACKOFF }
     }
 
     /// Takes `ended` turns back, and makes the permits follow the throttle.

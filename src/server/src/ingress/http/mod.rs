@@ -62,7 +62,6 @@ use intake::Intake;
 use requests::Verb;
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use trace_context::TraceContext;
 use unread_calls::Sender;
@@ -178,7 +177,8 @@ async fn answer(
     if let Ok(caller) = &identified {
         request.extensions_mut().insert(caller.clone());
     }
-    let Some(name) = request.uri().path().strip_prefix("/v1/") else { return router.call(request).await };
+    let uri = request.uri().clone();
+    let Some(name) = uri.path().strip_prefix("/v1/") else { return router.call(request).await };
     let caller = match identified {
         Ok(caller) => caller,
         Err(refusal) => {
@@ -188,8 +188,11 @@ async fn answer(
     };
     let (version, over_limit) =
         (request.version(), connection.belongs_to(&caller.principal, &api.security).err());
-    if let Some(refusal) = over_limit.as_ref().filter(|_| !is_of_holder(&request)) {
-        let pause = if api.intake.is_limited() { 4 * SURPLUS_BACKOFF } else { SURPLUS_BACKOFF };
+    if name == "batch" && request.method() == Method::POST {
+        // Only its body shows whether it has a holder's call.
+        request.extensions_mut().insert(batch::OverLimit(over_limit.clone()));
+    } else if let Some(refusal) = over_limit.as_ref().filter(|_| !is_of_holder(&request)) {
+        let pause = api.intake.surplus_backoff();
         let _cut_off = tokio::join!(timeout(pause, body::skip(request)), sleep(pause));
         return Ok(closing(api.refuse(refusal), version));
     }
@@ -199,7 +202,7 @@ async fn answer(
     }
     let verb = Verb::ALL.into_iter().find(|verb| verb.name() == name);
     let leader = api.backend.http_leader();
-    let turn = match matches!(name, "claim" | "http/claim" | "batch") {
+    let turn = match matches!(name, "claim" | "http/claim") {
         true => Some(api.intake.turn(api.backend.is_overloaded()).await),
         false => None,
     };
@@ -241,9 +244,6 @@ fn closing(mut response: Response, version: Version) -> Response {
     }
     response
 }
-
-/// How late a connection beyond the limit is refused. Its caller may open the next at once, and each costs processor time.
-const SURPLUS_BACKOFF: Duration = Duration::from_millis(250);
 
 /// The header that names the node whose answers need less forwarding.
 const LEADER: HeaderName = HeaderName::from_static("hapax-leader");

@@ -36,11 +36,9 @@ use tokio::time::{sleep, timeout};
 const STREAMS_MAX: u32 = 128;
 /// The maximum size of a request's head, bytes.
 const HEAD_BYTES_MAX: u32 = 16 << 10;
-/// How many connections beyond the limit are served at once. Further ones wait to be accepted.
-const SPARE_CONNECTIONS_MAX: usize = 64;
 /// The time limit for a TLS handshake.
 const TLS_HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(limits::HANDSHAKE_MS);
-/// How long such a connection may take to send its request.
+/// How long a connection beyond the limit may take to send its request.
 const SPARE_CONNECTION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The port of a node's HTTP API.
@@ -113,8 +111,10 @@ async fn accept(
     mut stopped: watch::Receiver<bool>,
 ) {
     let slots = Arc::new(ConnectionSlots::new(limits.connections));
-    // The sockets without a connection slot are handshakes with TLS, and spare connections.
-    let spare_count = SPARE_CONNECTIONS_MAX.min(limits.arrivals.div_ceil(4));
+    // The sockets without a connection slot are handshakes with TLS, and spare connections. In the kernel's queue, a holder's
+    // connection would wait behind all that are to be refused.
+    let spare_count =
+        if api.security.tls().is_some() { limits.arrivals.div_ceil(2) } else { limits.arrivals };
     let mut arrivals = Arrivals::new(limits.arrivals - spare_count);
     let spare = Arc::new(Semaphore::new(spare_count));
     let (router, gauge) = (router(Arc::clone(&api)), api.metrics.connections("api"));
