@@ -17,7 +17,6 @@ use hapax_core::{Answer, Ask, Refusal, limits};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::sync::Arc;
-use tokio::time::sleep;
 #[cfg(test)]
 use utoipa::ToSchema;
 
@@ -61,7 +60,7 @@ pub(super) async fn serve(
     let has = |is_it: fn(&Ask) -> bool| asked.iter().flatten().any(|it| is_it(&it.request.ask));
     let (has_holder, is_claim) = (has(Ask::is_of_holder), |ask: &Ask| matches!(ask, Ask::Claim(_)));
     if let Some(refusal) = over_limit.as_ref().filter(|_| !has_holder) {
-        sleep(api.intake.surplus_backoff()).await;
+        api.intake.back_off().await;
         return api.refuse(refusal);
     }
     let turn = match (has(is_claim), has_holder) {

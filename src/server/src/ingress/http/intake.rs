@@ -2,6 +2,7 @@
 
 use hapax_client::throttle::{CLAIMS_MAX, Throttle};
 use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
@@ -10,15 +11,18 @@ use tokio::time::{Instant, sleep, timeout};
 /// and needs its turn no more.
 const TURN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How late a connection beyond the limit is refused, without and with overload. Its caller may open the next at once, and each
-/// costs processor time.
-const SURPLUS_BACKOFF: Duration = Duration::from_millis(250);
-const OVERLOAD_BACKOFF: Duration = Duration::from_secs(4);
+/// How late a connection beyond the limit is refused: this much for each that is waiting for that, within bounds. Its caller may
+/// open the next at once, and each costs as much processor time as a claim.
+const SURPLUS_INTERVAL: Duration = Duration::from_millis(10);
+const SURPLUS_BACKOFF_MIN: Duration = Duration::from_millis(250);
+const SURPLUS_BACKOFF_MAX: Duration = Duration::from_secs(9);
 
 /// The claims of a port.
 pub(super) struct Intake {
     free: Semaphore,
     state: Mutex<State>,
+    /// Each connection that backs off holds a copy.
+    surplus: Arc<()>,
 }
 
 struct State {
@@ -32,6 +36,7 @@ impl Intake {
         Self {
             free: Semaphore::new(CLAIMS_MAX),
             state: Mutex::new(State { throttle: Throttle::default(), turns: CLAIMS_MAX }),
+            surplus: Arc::new(()),
         }
     }
 
@@ -51,10 +56,11 @@ impl Intake {
         Some(Turn(self))
     }
 
-    /// How long the refusal of a connection beyond the limit waits.
-    pub(super) fn surplus_backoff(&self) -> Duration {
-        let is_limited = self.state.lock().throttle.limit(Instant::now()) < CLAIMS_MAX;
-        if is_limited { OVERLOAD_BACKOFF } else { SURPLUS_BACKOFF }
+    /// Waits until a connection beyond the limit may be refused.
+    pub(super) async fn back_off(&self) {
+        let surplus = Arc::clone(&self.surplus);
+        let count = u32::try_from(Arc::strong_count(&surplus)).unwrap_or(u32::MAX);
+        sleep(SURPLUS_INTERVAL.saturating_mul(count).clamp(SURPLUS_BACKOFF_MIN, SURPLUS_BACKOFF_MAX)).await;
     }
 
     /// Takes `ended` turns back, and makes the permits follow the throttle.

@@ -62,7 +62,6 @@ use intake::Intake;
 use requests::Verb;
 use std::convert::Infallible;
 use std::sync::Arc;
-use tokio::time::{sleep, timeout};
 use trace_context::TraceContext;
 use unread_calls::Sender;
 use waiters::Waiters;
@@ -192,8 +191,11 @@ async fn answer(
         // Only its body shows whether it has a holder's call.
         request.extensions_mut().insert(batch::OverLimit(over_limit.clone()));
     } else if let Some(refusal) = over_limit.as_ref().filter(|_| !is_of_holder(&request)) {
-        let pause = api.intake.surplus_backoff();
-        let _cut_off = tokio::join!(timeout(pause, body::skip(request)), sleep(pause));
+        let mut back_off = std::pin::pin!(api.intake.back_off());
+        tokio::select! {
+            () = body::skip(request) => back_off.await,
+            () = &mut back_off => {}
+        }
         return Ok(closing(api.refuse(refusal), version));
     }
     if is_of_web_page(request.headers()) || (api.is_local && monitor::is_rebound(request.headers())) {
