@@ -38,6 +38,8 @@ pub struct RecordWriter {
     unsynced_bytes: usize,
     /// Whether the disk was full at the last step.
     full: bool,
+    /// Whether it has been since the last sync with room. A merge may have failed then, which only the next write shows.
+    was_full: bool,
     /// When the engine has stopped at a full disk.
     halted_at_ms: Option<u64>,
     /// When the size of the engine is measured again.
@@ -86,6 +88,7 @@ impl RecordWriter {
             unsynced_since_ms: None,
             unsynced_bytes: 0,
             full: false,
+            was_full: false,
             halted_at_ms: None,
             size_next_ms: 0,
             rests: false,
@@ -146,7 +149,8 @@ impl RecordWriter {
         if self.halted_at_ms.is_none() {
             // fjall reports only the first failed write with its cause.
             if error.is_of_full_disk()
-                || (matches!(error, StoreError::Io { .. }) && !self.shared.room().is_there())
+                || (matches!(error, StoreError::Io { .. })
+                    && (self.was_full || !self.shared.room().is_there()))
             {
                 tracing::error!(%error, "the disk is full: the record store writes nothing until there is room");
                 self.halted_at_ms = Some(now_ms);
@@ -202,6 +206,7 @@ impl RecordWriter {
             let left = (since + self.shared.config.sync_ms).saturating_sub(now_ms);
             if sync_wanted || left == 0 || self.unsynced_bytes >= self.shared.config.sync_bytes {
                 self.sync(&shards)?;
+                self.was_full = self.full;
             } else {
                 wait_ms = wait_ms.min(left);
             }
@@ -228,7 +233,7 @@ impl RecordWriter {
         } else if self.full && !full {
             tracing::info!("disk space is available again: the record store resumes writing");
         }
-        self.full = full;
+        (self.full, self.was_full) = (full, self.was_full || full);
         room
     }
 
