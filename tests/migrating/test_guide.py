@@ -2,6 +2,7 @@
 
 import re
 import sys
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
@@ -12,7 +13,6 @@ from .harness.guide import BLOCKS, block
 from .harness.site import Charge
 
 DAY_S = 86_400
-IMPORT = "hapax import keys.dump"
 #: Texts that CSV, JSON, SQL, Lua or a shell could change.
 HISTORY = [
     Charge("m-1", "order-1"),
@@ -43,8 +43,7 @@ class Steps:
         self.site.start_gateway()
 
     def import_history(self, status=0):
-        self.site.run(self.DUMP)
-        return self.site.run(IMPORT, status)
+        return self.site.run(self.DUMP, status)
 
     def enforce(self):
         self.site.run('mode = "enforce"')
@@ -205,6 +204,14 @@ class Redis(Steps, unittest.TestCase):
     def empty_store(self):
         run("redis-cli", "-e", "FLUSHALL", env=self.env)
         return shop.Cache(self.env)
+
+    def test_a_request_and_a_response_that_are_objects_keep_their_values(self):
+        charge, response = Charge("m-1", "objects"), '{"id":123456789012345,"items":[]}'
+        request = site.body_of(charge)
+        row = f'{{"request":{request},"state":"paid","status":201,"response":{response},"changed_at":{int(time.time())}}}'
+        run("redis-cli", "SET", "idem:m-1:objects", row, env=self.env)
+        self.migrate()
+        self.assertEqual(self.site.through_gateway(charge).body.decode(), response)
 
 
 class Whole(unittest.TestCase):

@@ -24,7 +24,7 @@ pub enum Exit {
     InDoubt,
     /// `mismatch`: the key was used for a different request.
     Mismatch,
-    /// `spent`: the operation ran before, and its result has expired.
+    /// `spent`: the operation ran before, and its result has expired or was erased.
     Spent,
     /// `fenced`: the token no longer holds the key.
     Fenced,

@@ -131,7 +131,7 @@ fn reply(page: &mut Page, reply: &Reply) {
         Reply::InDoubt(it) => in_doubt(page, it),
         Reply::Replayed(it) => replayed(page, it),
         Reply::Spent(it) => {
-            page.title("spent: it ran, and its result has expired");
+            page.title("spent: it ran, and its result has expired or was erased");
             page.row(
                 "outcome",
                 it.class.map_or("forgotten before it ended", |class| class.name()).to_owned(),
@@ -221,7 +221,7 @@ fn view(page: &mut Page, it: &View) {
         StateKind::Spent if it.is_erased_doubt() => {
             "spent: it was erased while in doubt, and may have happened"
         }
-        StateKind::Spent => "spent: it ran, and its result has expired",
+        StateKind::Spent => "spent: it ran, and its result has expired or was erased",
     });
     if it.state == StateKind::Absent {
         return;

@@ -18,6 +18,22 @@ impl FieldError {
         let field = field.into();
         Self { field: if field.is_empty() { "\"\"".to_owned() } else { field }, why: why.into() }
     }
+
+    /// The field that a parser's error is about.
+    pub(super) fn of(error: &toml::de::Error) -> Self {
+        let text = error.to_string();
+        let parent = text.lines().find_map(|line| line.strip_prefix("in `")?.strip_suffix('`'));
+        let message = error.message();
+        let quoted = message.split('`').nth(1).unwrap_or_default();
+        let names_field = message.starts_with("unknown field") || message.starts_with("missing field");
+        let field = match (parent, names_field) {
+            (Some(parent), true) => format!("{parent}.{quoted}"),
+            (Some(parent), false) => parent.to_owned(),
+            (None, true) => quoted.to_owned(),
+            (None, false) => "configuration".to_owned(),
+        };
+        Self::new(field, message)
+    }
 }
 
 impl fmt::Display for FieldError {
@@ -30,7 +46,7 @@ impl fmt::Display for FieldError {
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     /// The file is unreadable.
-    #[error("--config: cannot read {}: {error}", path.display())]
+    #[error("cannot read {}: {error}", path.display())]
     Read {
         /// The file.
         path: PathBuf,
@@ -38,7 +54,7 @@ pub enum ConfigError {
         error: std::io::Error,
     },
     /// The file is not TOML.
-    #[error("--config: {} is not valid TOML: {text}", path.display())]
+    #[error("{} is not valid TOML: {text}", path.display())]
     Syntax {
         /// The file.
         path: PathBuf,

@@ -31,7 +31,13 @@ pub fn read_text(path: &Path) -> io::Result<String> {
     if bytes.len() as u64 == FILE_BYTES_MAX && (&file).read(&mut [0])? > 0 {
         return Err(too_large());
     }
-    String::from_utf8(bytes).map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "it is not valid UTF-8"))
+    let is_utf_16 = bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff");
+    let why = if is_utf_16 { "it is UTF-16: save it as UTF-8" } else { "it is not valid UTF-8" };
+    let mut text = String::from_utf8(bytes).map_err(|_| io::Error::new(io::ErrorKind::InvalidData, why))?;
+    if text.starts_with('\u{feff}') {
+        text.remove(0);
+    }
+    Ok(text)
 }
 
 /// The text of a TOML file that is small enough to parse.

@@ -20,6 +20,7 @@ pub(super) fn fill_rules(table: &mut Table) -> Result<Vec<String>, ConfigError> 
     let mut warnings = tiny_memories(policies);
     let default = policies.get("default").and_then(Value::as_table).cloned().unwrap_or_default();
     let Some(Value::Array(rules)) = policies.get_mut("rules") else { return Ok(warnings) };
+    check_rules(rules)?;
     let stated = rules.clone();
     for (i, rule) in rules.iter_mut().enumerate() {
         let Value::Table(rule) = rule else { continue };
@@ -47,6 +48,23 @@ pub(super) fn fill_rules(table: &mut Table) -> Result<Vec<String>, ConfigError> 
             .extend(omitted.map(|(field, why)| FieldError::new(format!("policies.rules[{i}].{field}"), why)));
     }
     if errors.is_empty() { Ok(warnings) } else { Err(ConfigError::Fields(errors)) }
+}
+
+/// Names the rule and the field of a wrong value. The error of a whole file would name neither.
+fn check_rules(rules: &[Value]) -> Result<(), ConfigError> {
+    for (i, rule) in rules.iter().enumerate() {
+        let Value::Table(rule) = rule else { continue };
+        let mut policy = rule.clone();
+        policy.retain(|field, _| !["tenant", "operation"].contains(&field));
+        if let Err(error) = policy.try_into::<Policy>() {
+            let FieldError { field, why } = FieldError::of(&error);
+            return Err(ConfigError::field(
+                format!("policies.rules[{i}].{field}"),
+                format!("{why} ({})", scope(rule)),
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// The fields that a rule must not omit, each with the error if it does.

@@ -5,7 +5,7 @@
 //! to maintain. An empty override is usually a variable that a script or template did not fill in: it never removes what
 //! an earlier layer has set.
 
-use super::error::ConfigError;
+use super::error::{ConfigError, FieldError};
 use super::file::{read_toml, shortened};
 use super::schema::{
     ClusterSection, Config, HttpSection, LimitsSection, LogSection, NodeSection, PeerSection, StorageSection,
@@ -289,18 +289,7 @@ fn set(table: &mut Table, path: &str, value: Value) -> Result<(), ConfigError> {
 
 /// Rewrites a parser error so that it starts with the field's path.
 pub(crate) fn field_error(error: &toml::de::Error) -> ConfigError {
-    let text = error.to_string();
-    let parent = text.lines().find_map(|line| line.strip_prefix("in `")?.strip_suffix('`'));
-    let message = error.message();
-    let quoted = message.split('`').nth(1).unwrap_or_default();
-    let names_field = message.starts_with("unknown field") || message.starts_with("missing field");
-    let field = match (parent, names_field) {
-        (Some(parent), true) => format!("{parent}.{quoted}"),
-        (Some(parent), false) => parent.to_owned(),
-        (None, true) => quoted.to_owned(),
-        (None, false) => "configuration".to_owned(),
-    };
-    ConfigError::field(field, message)
+    ConfigError::Fields(vec![FieldError::of(error)])
 }
 
 /// The path of a directory that is given relative to the configuration file.

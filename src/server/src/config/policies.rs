@@ -142,6 +142,15 @@ mod tests {
     }
 
     #[test]
+    fn a_wrong_value_is_named_with_its_rule_and_field() {
+        let error = parse(&FILE.replace("= 9", "= '9'")).unwrap_err().to_string();
+        assert!(
+            error.starts_with("policies.rules[1].max_inflight: ") && error.contains("acme/shop:pay"),
+            "{error}"
+        );
+    }
+
+    #[test]
     fn an_empty_or_misspelled_file_is_refused() {
         for text in [String::new(), FILE.replace("[[policies", "[[policy"), FILE.replace("mode", "mood")] {
             assert!(parse(&text).is_err(), "{text}");

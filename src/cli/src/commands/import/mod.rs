@@ -46,7 +46,7 @@ Examples:
   hapax import records.jsonl
       a file of `hapax export` needs no options
 
-A template is a text with {COLUMN} in it. In JSON Lines, a column is a member or a JSON pointer.
+A template is a text with {COLUMN} in it. A JSON pointer, such as /value/id, reaches into a member or column that holds JSON.
 Exit status 1 means that rows were left out unasked, or differ from what is there.")]
 pub(super) struct ImportArgs {
     /// Read this file, or standard input for '-'
@@ -76,7 +76,7 @@ pub(super) struct ImportArgs {
     #[command(flatten)]
     meaning: Meaning,
     /// Read the file in this format: plain has no quoting, postgres is the text format of \copy, mysql that of mysql -B
-    /// and INTO OUTFILE, mysql-quoted the same with ENCLOSED BY, and escaped-jsonl is JSON in one of these. Default: by
+    /// and INTO OUTFILE, mysql-quoted the same with ENCLOSED BY, redis that of redis-cli --csv, and escaped-jsonl is JSON in one of these. Default: by
     /// its content
     #[arg(long, value_name = "FORMAT", help_heading = FILE)]
     format: Option<Format>,
@@ -122,7 +122,8 @@ impl ImportArgs {
             screen.out(format!("{name}: {read_as}, {}\n", counted(checked.rows, "row")).as_bytes())?;
             notes.iter().try_for_each(|note| screen.err(&format!("note: {note}\n")))?;
         }
-        let is_withheld = checked.bad > 0 && !self.skip_bad_rows && !self.dry_run;
+        let is_all_bad = checked.bad > 0 && checked.bad == checked.rows;
+        let is_withheld = is_all_bad || (checked.bad > 0 && !self.skip_bad_rows && !self.dry_run);
         let session = if is_withheld { None } else { Some(Session::open(globals, screen).await?) };
         let rejects = self.rejects.as_deref().map(|path| Rejects::create(path, &import.input.preamble()));
         let mut tally = Tally { rejects: rejects.transpose()?, ..Tally::default() };
@@ -140,7 +141,16 @@ impl ImportArgs {
             None => import.withhold(&mut tally),
         };
         let error = ended.and(tally.flush()).err().map(|error| format!("{error:#}"));
-        let report = Report { args: self, name, read_as, notes, summary: tally.summary, is_withheld, error };
+        let report = Report {
+            args: self,
+            name,
+            read_as,
+            notes,
+            summary: tally.summary,
+            is_withheld,
+            is_all_bad,
+            error,
+        };
         report.show(screen)
     }
 

@@ -16,6 +16,8 @@ pub(super) struct Report<'a> {
     pub(super) summary: Summary,
     /// Whether nothing was sent, because of rows that cannot be read.
     pub(super) is_withheld: bool,
+    /// Whether no row can be read.
+    pub(super) is_all_bad: bool,
     /// Why the rest of the file was not read.
     pub(super) error: Option<String>,
 }
@@ -23,7 +25,7 @@ pub(super) struct Report<'a> {
 impl Report<'_> {
     pub(super) fn show(&self, screen: Screen) -> anyhow::Result<Exit> {
         let it = &self.summary;
-        let bad = if self.args.skip_bad_rows { 0 } else { it.bad };
+        let bad = if self.args.skip_bad_rows && !self.is_all_bad { 0 } else { it.bad };
         let left = bad + it.differs + it.repeated_differs + it.refused + it.unknown + it.not_sent;
         let is_ok = left == 0 && self.error.is_none();
         if screen.json {
@@ -104,7 +106,12 @@ impl Report<'_> {
             }
             _ => {}
         }
-        if self.is_withheld {
+        if self.is_all_bad {
+            hints.push(
+                "error: nothing was imported, since no row can be read: check the options, and --format"
+                    .into(),
+            );
+        } else if self.is_withheld {
             hints.push("error: nothing was imported: fix these rows, or give --skip-bad-rows".into());
         } else if it.not_sent + it.unknown > 0 || self.error.is_some() {
             hints.push(

@@ -6,6 +6,7 @@ use crate::import::map::Mapping;
 use crate::import::map::time::TimeFormat;
 use crate::import::read::{Cells, Input, Row, Rows};
 use anyhow::bail;
+use hapax_core::portable::PortableState;
 use hapax_core::{Address, Portable};
 
 /// A row, and what it stands for.
@@ -33,6 +34,8 @@ pub(super) struct Records<'a> {
     line: u64,
     /// Whether a row had cells.
     has_cells: bool,
+    /// Whether all rows were in doubt or skipped.
+    lacks_outcomes: bool,
 }
 
 impl<'a> Records<'a> {
@@ -44,6 +47,7 @@ impl<'a> Records<'a> {
             exports: ExportReader::default(),
             line: 0,
             has_cells: false,
+            lacks_outcomes: true,
         }
     }
 
@@ -63,9 +67,13 @@ impl<'a> Records<'a> {
                     record => record,
                 },
             };
+            let is_doubt = |(_, it): &(Address, Portable)| matches!(it.state, PortableState::InDoubt(_));
+            self.lacks_outcomes &= record.as_ref().is_ok_and(|it| it.as_ref().is_none_or(is_doubt));
             return entry(line, text, record).map(Some);
         }
-        if let Some(name) = self.rows.unseen_column().filter(|_| self.has_cells) {
+        let unneeded =
+            self.mapping.as_deref().filter(|_| self.lacks_outcomes).map_or(0..0, Mapping::of_answers);
+        if let Some(name) = self.rows.unseen_column(&unneeded).filter(|_| self.has_cells) {
             bail!(
                 "no line has the member {name}; one within another is named by a pointer, such as /order/id"
             );

@@ -104,6 +104,10 @@ impl<'a> Value<'a> {
                     "may be bytes in base64: give --base64 {name}, or --as-written {name}"
                 ))))
             }
+            Spelling::Unstated if is_printed_bytes(text) => Err(self.blame(ambiguous(format!(
+                "is bytes as a program prints them: decode them before you write the file; --as-written {} takes it as it is",
+                self.column.name
+            )))),
             Spelling::Unstated => Ok(text.strip_prefix("\\x").and_then(hex)),
             Spelling::Hex => {
                 let digits = text.strip_prefix("\\x").or_else(|| text.strip_prefix("0x")).unwrap_or(text);
@@ -203,6 +207,13 @@ fn damage(text: &str) -> Option<&'static str> {
     } else {
         return None;
     })
+}
+
+/// Whether a text is what Python, Java or .NET print for bytes.
+fn is_printed_bytes(text: &str) -> bool {
+    let literal = text.strip_prefix("bytearray(").and_then(|it| it.strip_suffix(')')).unwrap_or(text);
+    matches!(literal.as_bytes(), [b'b', b'\'', .., b'\''] | [b'b', b'"', .., b'"'])
+        || ["<memory at 0x", "[B@", "System.Byte[]"].iter().any(|start| text.starts_with(start))
 }
 
 /// Whether a text is like `schlÃ¼ssel`.

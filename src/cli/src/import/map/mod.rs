@@ -32,6 +32,7 @@ use hapax_server::gateway::past::PastRoute;
 use hapax_server::text::times::span;
 use hapax_server::text::values;
 use states::{Ending, States};
+use std::ops::Range;
 use std::time::Duration;
 use template::Template;
 use through_gateway::Requests;
@@ -46,6 +47,8 @@ pub(crate) struct Mapping {
     columns: Vec<Column>,
     identity: Identity,
     answers: Answers,
+    /// The columns that only `answers` names.
+    of_answers: Range<usize>,
     states: Option<States>,
     completed_at: Option<ColumnId>,
     revision: Option<ColumnId>,
@@ -106,7 +109,9 @@ impl Mapping {
             meaning.http.is_none() || has_status,
             "--result needs --status with --http: a number or a column"
         );
+        let first = columns.0.len();
         let answers = Answers::new(meaning, &mut columns)?;
+        let of_answers = first..columns.0.len();
         let states = meaning.state.as_deref().map(|it| States::parse(it, &mut columns)).transpose()?;
         let completed_at = meaning.completed_at.as_deref().map(|name| columns.add(name));
         let revision = meaning.revision.as_deref().map(|name| columns.add(name));
@@ -133,6 +138,7 @@ impl Mapping {
             columns,
             identity,
             answers,
+            of_answers,
             states,
             completed_at,
             revision,
@@ -146,6 +152,11 @@ impl Mapping {
     /// The columns whose cells it takes, in this order.
     pub(crate) fn columns(&self) -> &[Column] {
         &self.columns
+    }
+
+    /// Those that a row in doubt may lack.
+    pub(crate) fn of_answers(&self) -> Range<usize> {
+        self.of_answers.clone()
     }
 
     /// Whether it takes address and request as an SDK sends them, and not by the rules of HTTP.

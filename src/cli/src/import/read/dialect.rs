@@ -24,6 +24,8 @@ pub(super) enum Style {
     Mysql,
     /// By MySQL's, and a field may be in quotes.
     MysqlQuoted,
+    /// In quotes, with the escapes of C.
+    Redis,
 }
 
 impl Style {
@@ -33,12 +35,13 @@ impl Style {
             Some(Format::Postgres) => Self::Postgres,
             Some(Format::Mysql) => Self::Mysql,
             Some(Format::MysqlQuoted) => Self::MysqlQuoted,
+            Some(Format::Redis) => Self::Redis,
             _ => Self::Csv,
         }
     }
 
     pub(super) fn has_escapes(self) -> bool {
-        matches!(self, Self::Postgres | Self::Mysql | Self::MysqlQuoted)
+        matches!(self, Self::Postgres | Self::Mysql | Self::MysqlQuoted | Self::Redis)
     }
 
     /// The value of a field.
@@ -49,7 +52,8 @@ impl Style {
             let escape = &field[at + 1..];
             let letter = *escape.first().ok_or("ends with a backslash")?;
             let (value, length) = match self {
-                Self::Postgres => of_postgres(letter, escape),
+                Self::Redis if letter == b'a' => (7, 1),
+                Self::Postgres | Self::Redis => of_postgres(letter, escape),
                 _ => (of_mysql(letter), 1),
             };
             bytes.push(value);
@@ -58,6 +62,17 @@ impl Style {
         bytes.extend_from_slice(field);
         Ok(bytes)
     }
+}
+
+/// Whether a field has `\x` as an escape.
+pub(super) fn has_hex_escape(field: &[u8]) -> bool {
+    let mut bytes = field.iter();
+    while bytes.any(|byte| *byte == b'\\') {
+        if bytes.next() == Some(&b'x') {
+            return true;
+        }
+    }
+    false
 }
 
 /// The byte that an escape stands for, and its length after the backslash.

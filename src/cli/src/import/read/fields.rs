@@ -92,7 +92,7 @@ impl Splitter {
             let may_span = match self.dialect.style {
                 Style::Csv => first.has_odd_quotes,
                 Style::Mysql | Style::MysqlQuoted => true,
-                Style::Plain | Style::Postgres => false,
+                Style::Plain | Style::Postgres | Style::Redis => false,
             };
             if may_span {
                 bail!("line {line}: {TOO_LONG}, and its row may go on in the next one");

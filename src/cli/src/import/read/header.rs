@@ -4,11 +4,12 @@ use super::dialect::{Dialect, Style};
 use super::encoding::Charset;
 use super::fields::{NOT_CSV, Splitter};
 use super::source::Source;
-use super::{Column, FileOptions, Format};
+use super::{Column, FileOptions, Format, json};
 use crate::import::fault::quoted;
 use anyhow::bail;
 
 const SEPARATORS: [u8; 4] = *b",;\t|";
+const ESCAPED_QUOTES: &str = ": its quotes have backslashes. Give --format redis for redis-cli --csv, or --format mysql-quoted for INTO OUTFILE";
 /// How many rows may stand above the header.
 const TITLE_ROWS_MAX: usize = 100;
 /// How many rows decide the separator of a file without a header.
@@ -81,6 +82,9 @@ impl Header {
                 Dialect { separator: stated.unwrap_or(separators[0]), style, is_trimmed: options.trim };
             let fault = Splitter::new(charset.lines(source), dialect).next()?.and_then(|row| row.fault);
             match fault {
+                Some(_) if has_escaped_quotes(charset, source)? => {
+                    bail!("no header can be read{ESCAPED_QUOTES}")
+                }
                 Some(_) => bail!("no header can be read: its quotes are out of place{NOT_CSV}"),
                 None => bail!("no header can be read"),
             }
@@ -88,10 +92,12 @@ impl Header {
         if !options.columns.is_empty() {
             if header.names.len() != options.columns.len() {
                 let (named, line) = (options.columns.len(), header.line.unwrap_or(1));
-                bail!(
-                    "--columns names {named} columns, but line {line} has {}: check them, and --format",
-                    header.names.len()
-                );
+                let hint = if has_escaped_quotes(charset, source)? {
+                    ESCAPED_QUOTES
+                } else {
+                    ": check them, and --format"
+                };
+                bail!("--columns names {named} columns, but line {line} has {}{hint}", header.names.len());
             }
             header.names.clone_from(&options.columns);
             if options.header_line.is_none() {
@@ -137,6 +143,13 @@ impl Header {
     pub(super) fn named_width(&self) -> usize {
         self.names.iter().rposition(|name| !name.trim().is_empty()).map_or(0, |at| at + 1)
     }
+}
+
+/// Whether a file begins with a quote, and its first line has one after a backslash.
+fn has_escaped_quotes(charset: Charset, source: &Source) -> anyhow::Result<bool> {
+    let mut line = Vec::new();
+    charset.lines(source).append_to(&mut line)?;
+    Ok(line.starts_with(b"\"") && line.windows(2).any(|pair| pair == b"\\\""))
 }
 
 /// In a file without a header: the separator that gives the first rows as many fields as `--columns` has.
@@ -216,10 +229,14 @@ pub(super) fn loose(name: &str) -> String {
     name.trim().to_lowercase().replace([' ', '-'], "_")
 }
 
-/// The columns with this name; if none has it exactly, those that differ in case, spaces or hyphens.
+/// The columns with this name; if none has it exactly, those that differ in case, spaces or hyphens. A pointer begins with its column.
 fn matches(names: &[String], name: &str) -> Vec<usize> {
     let all =
         |is_it: &dyn Fn(&str) -> bool| (0..names.len()).filter(|at| is_it(&names[*at])).collect::<Vec<_>>();
     let exact = all(&|it| it.trim() == name);
-    if exact.is_empty() { all(&|it| loose(it) == loose(name)) } else { exact }
+    let found = if exact.is_empty() { all(&|it| loose(it) == loose(name)) } else { exact };
+    match json::first_step(name).filter(|(step, _)| found.is_empty() && !step.starts_with('/')) {
+        Some((column, _)) => matches(names, &column),
+        None => found,
+    }
 }

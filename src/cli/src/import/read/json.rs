@@ -5,8 +5,12 @@ use crate::import::fault::{Fault, bad};
 use serde::Deserializer as _;
 use serde::de::{MapAccess, Visitor};
 use serde_json::value::RawValue;
+use std::borrow::Cow;
 
 pub(crate) type Members<'a> = Vec<(String, &'a RawValue)>;
+
+const HALF_A_CHARACTER: &str = "has half a character";
+const NO_JSON: &str = "is within a text that only begins like JSON";
 
 /// The ends of pointers into a wrapper of DynamoDB or MongoDB.
 const TYPED_STRINGS: [&str; 6] =
@@ -25,26 +29,31 @@ pub(super) fn cells(
     let line = str::from_utf8(line).map_err(|_| bad("the line is not text in the file's encoding"))?;
     let members =
         members(line).map_err(|error| bad(format!("the line is no JSON object: {}", cause(&error))))?;
-    let cell = |(column, seen): (&Column, &mut bool)| {
+    let read = |(column, seen): (&Column, &mut bool)| {
         let named = |why| bad(format!("{} {why}", column.name));
         let Some(raw) = find(&members, &column.name).map_err(named)? else { return Ok(None) };
         *seen = true;
-        let cell = match raw.get() {
-            "null" => return Ok(None),
-            raw if raw.starts_with('"') => {
-                let text: String = serde_json::from_str(raw).map_err(|_| named("has half a character"))?;
-                let is_trimmed = options.trim && !column.is_as_written();
-                let is_typed = TYPED_STRINGS.iter().any(|it| column.name.ends_with(it));
-                Cell {
-                    text: if is_trimmed { text.trim_ascii().to_owned() } else { text },
-                    kind: if is_typed { Kind::TypedString } else { Kind::JsonString },
-                }
-            }
-            raw => Cell { text: raw.to_owned(), kind: Kind::JsonValue },
-        };
-        Ok(Some(cell).filter(|cell| options.null.as_ref() != Some(&cell.text)))
+        cell(&raw, column, options).map_err(named)
     };
-    columns.iter().zip(seen).map(cell).collect()
+    columns.iter().zip(seen).map(read).collect()
+}
+
+/// The cell of a JSON value.
+pub(super) fn cell(raw: &str, column: &Column, options: &FileOptions) -> Result<Option<Cell>, &'static str> {
+    let cell = match raw {
+        "null" => return Ok(None),
+        raw if raw.starts_with('"') => {
+            let text: String = serde_json::from_str(raw).map_err(|_| HALF_A_CHARACTER)?;
+            let is_trimmed = options.trim && !column.is_as_written();
+            let is_typed = TYPED_STRINGS.iter().any(|it| column.name.ends_with(it));
+            Cell {
+                text: if is_trimmed { text.trim_ascii().to_owned() } else { text },
+                kind: if is_typed { Kind::TypedString } else { Kind::JsonString },
+            }
+        }
+        raw => Cell { text: raw.to_owned(), kind: Kind::JsonValue },
+    };
+    Ok(Some(cell).filter(|cell| options.null.as_ref() != Some(&cell.text)))
 }
 
 /// What is wrong with a line, without the parser's line number, which is always 1.
@@ -54,20 +63,35 @@ pub(crate) fn cause(error: &serde_json::Error) -> String {
     format!("{} (at byte {})", what.chars().take(200).collect::<String>().replace('\n', " "), error.column())
 }
 
+/// The first step of a JSON pointer and the rest of it; `None` if the name is no pointer.
+pub(super) fn first_step(pointer: &str) -> Option<(String, &str)> {
+    let steps = pointer.strip_prefix('/')?;
+    let (step, rest) = steps.split_at(steps.find('/').unwrap_or(steps.len()));
+    Some((step.replace("~1", "/").replace("~0", "~"), rest))
+}
+
 /// The value of a member, or at a JSON pointer.
-fn find<'a>(top: &Members<'a>, name: &str) -> Result<Option<&'a RawValue>, &'static str> {
-    let Some(pointer) = name.strip_prefix('/') else { return only(top, name) };
-    let mut steps = pointer.split('/').map(|step| step.replace("~1", "/").replace("~0", "~"));
-    let mut found = only(top, &steps.next().unwrap_or_default())?;
-    for step in steps {
-        let Some(text) = found.map(RawValue::get) else { break };
-        found = match (members(text), step.parse::<usize>()) {
-            (Ok(members), _) => only(&members, &step)?,
-            (Err(_), Ok(at)) => serde_json::from_str::<Vec<_>>(text).ok().and_then(|it| it.get(at).copied()),
-            (Err(_), Err(_)) => None,
-        };
-    }
-    Ok(found)
+fn find<'a>(top: &Members<'a>, name: &str) -> Result<Option<Cow<'a, str>>, &'static str> {
+    let (step, rest) = first_step(name).unwrap_or_else(|| (name.to_owned(), ""));
+    only(top, &step)?.map_or(Ok(None), |value| within(value.get(), rest))
+}
+
+/// The value at a pointer in a JSON text. It reaches into a string that holds an object or an array.
+pub(super) fn within<'a>(text: &'a str, pointer: &str) -> Result<Option<Cow<'a, str>>, &'static str> {
+    let Some((step, rest)) = first_step(pointer) else { return Ok(Some(text.into())) };
+    let found = match text.trim_start().as_bytes().first() {
+        Some(b'"') => {
+            let inner: String = serde_json::from_str(text).map_err(|_| HALF_A_CHARACTER)?;
+            return Ok(within(&inner, pointer)?.map(|it| it.into_owned().into()));
+        }
+        Some(b'{') => only(&members(text).map_err(|_| NO_JSON)?, &step)?,
+        Some(b'[') => {
+            let items: Vec<&RawValue> = serde_json::from_str(text).map_err(|_| NO_JSON)?;
+            step.parse().ok().and_then(|at: usize| items.get(at).copied())
+        }
+        _ => None,
+    };
+    found.map_or(Ok(None), |value| within(value.get(), rest))
 }
 
 fn only<'a>(members: &Members<'a>, name: &str) -> Result<Option<&'a RawValue>, &'static str> {

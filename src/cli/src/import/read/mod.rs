@@ -5,6 +5,7 @@
 mod dialect;
 pub(crate) mod encoding;
 mod fields;
+mod foreign;
 mod header;
 pub(crate) mod json;
 mod lines;
@@ -38,6 +39,7 @@ pub(crate) enum Format {
     Postgres,
     Mysql,
     MysqlQuoted,
+    Redis,
     Jsonl,
     EscapedJsonl,
 }
@@ -126,12 +128,11 @@ pub(crate) struct Input {
 impl Input {
     /// Finds encoding, format and header. Without `columns`, only JSON Lines can be read.
     pub(crate) fn new(source: Source, options: FileOptions, columns: Vec<Column>) -> anyhow::Result<Self> {
+        foreign::refuse_binary(source.pass())?;
         let charset = Charset::of(&source, options.encoding)?;
+        foreign::refuse_text(charset.lines(&source), &columns)?;
         let is_json = match (first_line(charset.lines(&source))?.trim_ascii(), options.format) {
             (_, Some(format)) => matches!(format, Format::Jsonl | Format::EscapedJsonl),
-            ([b'[', rest @ ..], None) if matches!(rest.trim_ascii_start(), [] | [b'{', ..]) => {
-                bail!("it is one JSON array: write JSON Lines, with one object on each line")
-            }
             (line, None) => line.starts_with(b"{") && options.columns.is_empty(),
         };
         if !is_json && columns.is_empty() {
@@ -178,6 +179,7 @@ impl Input {
             Style::Plain => " without quoting",
             Style::Mysql => " and MySQL's escapes",
             Style::MysqlQuoted => ", quotes and MySQL's escapes",
+            Style::Redis => ", quotes and the escapes of redis-cli",
         };
         format!(
             "{start}, {form}{style}, {}",
@@ -262,7 +264,8 @@ impl Rows<'_> {
     }
 
     /// A column that no row has had so far. In JSON Lines that is the only sign of a mistyped name.
-    pub(crate) fn unseen_column(&self) -> Option<&str> {
-        self.input.columns.iter().zip(&self.seen).find(|(_, seen)| !**seen).map(|(column, _)| &*column.name)
+    pub(crate) fn unseen_column(&self, except: &std::ops::Range<usize>) -> Option<&str> {
+        let at = (0..self.seen.len()).find(|at| !self.seen[*at] && !except.contains(at))?;
+        Some(&self.input.columns[at].name)
     }
 }

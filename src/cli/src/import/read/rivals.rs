@@ -15,7 +15,7 @@ const QUOTES: &str =
     "give --format plain if the dump has no quoting, as from sqlite3 or psql -A, or --format csv";
 /// The formats for a table with backslashes.
 pub(super) const BACKSLASHES: &str = "give --format postgres for \\copy without CSV, --format mysql for mysql -B and INTO \
-    OUTFILE, or --format mysql-quoted for that with ENCLOSED BY; if backslashes are no escapes, --format csv, or --format plain \
+    OUTFILE, --format mysql-quoted for that with ENCLOSED BY, or --format redis for redis-cli --csv; if backslashes are no escapes, --format csv, or --format plain \
     if the dump has no quoting";
 
 /// What the rows so far say about another dialect.
@@ -179,7 +179,7 @@ impl<'a> TableRivals<'a> {
                 }
                 let is_escape = match rest.next() {
                     Some(b'\\' | b'\n' | b'\r') => true,
-                    Some(b'"' | b'0') if is_quoted => true,
+                    Some(b'"' | b'0' | b'x') if is_quoted => true,
                     Some(b'b' | b'f' | b'n' | b'r' | b't' | b'v' | b'0') if !is_quoted => {
                         self.letter_escape = self.letter_escape.or(is_needed.then_some(line));
                         continue;

@@ -57,7 +57,9 @@ impl Scan {
                     self.bytes.extend(next);
                     self.at += 1;
                 }
-                (b'"', Place::FieldStart) if style == Style::MysqlQuoted => self.place = Place::InQuotes,
+                (b'"', Place::FieldStart) if matches!(style, Style::MysqlQuoted | Style::Redis) => {
+                    self.place = Place::InQuotes
+                }
                 (b'"', Place::InQuotes) => self.place = Place::AfterQuotes,
                 (_, Place::InQuotes) => self.bytes.push(byte),
                 _ if byte == separator => self.end_field(),

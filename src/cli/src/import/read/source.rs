@@ -19,17 +19,6 @@ pub(super) const BUFFER_BYTES: usize = 128 * 1024;
 /// More bytes without a line break are too long a line in every encoding.
 const UNBROKEN_BYTES_MAX: usize = 2 * ROW_BYTES_MAX;
 
-/// The first bytes of files that are no text, and what to do with them.
-const FOREIGN: [(&[u8], &str); 7] = [
-    (b"PK\x03\x04", "a workbook or a zip archive: save it as CSV, or unpack it"),
-    (b"\xd0\xcf\x11\xe0", "a workbook: save it as CSV"),
-    (b"\x28\xb5\x2f\xfd", "compressed with zstd: unpack it into `hapax import -`"),
-    (b"\xfd7zXZ\0", "compressed with xz: unpack it into `hapax import -`"),
-    (b"BZh91AY", "compressed with bzip2: unpack it into `hapax import -`"),
-    (b"PGDMP", "an archive of pg_dump: export the table with \\copy"),
-    (b"SQLite format 3\0", "a database of SQLite: export the table as CSV"),
-];
-
 /// An open file.
 #[derive(Clone)]
 pub(crate) struct Source(Rc<Opened>);
@@ -83,11 +72,8 @@ impl Source {
     }
 
     fn of(file: File, long_lines: LongLines) -> anyhow::Result<Self> {
-        let mut start = [0; 16];
-        let length = file.read_at(&mut start, 0)?;
-        if let Some((_, what)) = FOREIGN.iter().find(|(magic, _)| start[..length].starts_with(magic)) {
-            bail!("it is {what}");
-        }
+        let mut start = [0; 2];
+        file.read_at(&mut start, 0)?;
         let (at_start, is_gzip) = (file.metadata()?, start.starts_with(b"\x1f\x8b"));
         Ok(Self(Rc::new(Opened {
             file,

@@ -1,11 +1,11 @@
 //! The rows of a table below its header, as cells of the needed columns.
 
-use super::dialect::Style;
+use super::dialect::{Style, has_hex_escape};
 use super::fields::{Field, Splitter};
 use super::header::{Header, loose};
 use super::lines::without_end;
 use super::rivals::{BACKSLASHES, TableRivals};
-use super::{Cell, Cells, Column, FileOptions, Kind, Row};
+use super::{Cell, Cells, Column, FileOptions, Kind, Row, json};
 use crate::import::fault::{Fault, ambiguous, bad};
 use anyhow::bail;
 
@@ -105,7 +105,16 @@ impl Table<'_> {
         }
         let cell = |(column, at): (&Column, &usize)| {
             let field = self.splitter.field(*at);
-            self.cell(column, field).map_err(|it| it.of(&column.name, &String::from_utf8_lossy(field.bytes)))
+            let pointer = json::first_step(&column.name)
+                .filter(|_| loose(&self.header.names[*at]) != loose(&column.name));
+            let cell = self.cell(column, field).and_then(|cell| match (cell, pointer) {
+                (Some(cell), Some((_, rest))) if !rest.is_empty() => {
+                    let raw = json::within(&cell.text, rest).map_err(bad)?;
+                    raw.map_or(Ok(None), |raw| json::cell(&raw, column, self.options).map_err(bad))
+                }
+                (cell, _) => Ok(cell),
+            });
+            cell.map_err(|it| it.of(&column.name, &String::from_utf8_lossy(field.bytes)))
         };
         self.columns.iter().zip(&self.header.positions).map(cell).collect()
     }
@@ -128,6 +137,11 @@ impl Table<'_> {
         let may_be_escaped = dialect.separator == b'\t' && options.format.is_none();
         if may_be_escaped && if is_quoted { self.header.line.is_none() } else { bytes.contains(&b'\\') } {
             return Err(ambiguous(format!("depends on the format: {BACKSLASHES}")));
+        }
+        if dialect.style == Style::MysqlQuoted && has_hex_escape(bytes) {
+            return Err(ambiguous(
+                "has an escape that MySQL does not write: give --format redis for redis-cli --csv",
+            ));
         }
         let bytes = dialect.style.unescaped(bytes).map_err(bad)?;
         let text = String::from_utf8(bytes).map_err(|_| bad("is not text in the file's encoding"))?;

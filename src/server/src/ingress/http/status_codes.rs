@@ -52,8 +52,8 @@ pub(super) const KINDS: [Kind; 25] = [
     ),
     kind(
         "spent",
-        "it ran, and its result has expired",
-        "Do not run it again. The result was kept for as long as the policy says.",
+        "it ran, and its result has expired or was erased",
+        "Do not run it again. The result was kept for as long as the policy says, or until `hapax forget`.",
     ),
     kind(
         "too_old",
