@@ -1,4 +1,5 @@
-"""Stripe's released clients call an example shop with their automatic retries, through a proxy that loses responses."""
+"""Stripe's released clients call an example shop with their automatic retries, through a proxy that loses responses. They also
+call a service that advises on retries: directly, through the gateway and through a middleware."""
 
 import contextlib
 import json
@@ -12,12 +13,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from .bank import Bank
-from .cluster import running_cluster
+from .cluster import Cluster, running_cluster
 from .json_http import QuietHandler, connect, serving
-from .languages import TASK_TIMEOUT_S, Languages, has_tools
-from .processes import Result, Server
+from .languages import SDK, TASK_TIMEOUT_S, Languages, has_tools
+from .processes import Result, Server, free_ports
+from .stripe_service import REFUSALS, Service
 
 PYTHON_CLIENT, NODE_CLIENT = "stripe==17.2.0", "stripe@23.4.0"
+FLASK = "flask==3.1.3"
 CALLERS = Path(__file__).parent / "stripe_callers"
 CALLS, LOSS_RATE = 100, 0.3
 #: How many of a key's first responses may be lost. The clients try four times, also after a 409, and report the last try.
@@ -35,7 +38,7 @@ def _install(work: Path) -> dict[str, list[str]]:
     python = str(work / "venv/bin/python")
     callers = {"flask": [python, str(work / "test_caller.py")]}
     commands = [[sys.executable, "-m", "venv", "--clear", "venv"],
-                [python, "-m", "pip", "install", "-q", "--disable-pip-version-check", PYTHON_CLIENT]]
+                [python, "-m", "pip", "install", "-q", "--disable-pip-version-check", PYTHON_CLIENT, FLASK]]
     if has_tools("typescript"):
         callers["express"] = ["node", str(work / "caller.mjs")]
         commands.append(["npm", "install", "--prefix", ".", "--silent", "--no-audit", "--no-fund", "--ignore-scripts", NODE_CLIENT])
@@ -84,9 +87,44 @@ def _try(shop: Server, caller: list[str], bank: Bank) -> str:
     return f"{CALLS} calls charged once with {losses.total()} responses lost; refusals: {ERROR_TYPES[shop.name]}"
 
 
+def _advised(caller: list[str], way: str, program: str, cluster: Cluster, home: Path, work: Path) -> object:
+    """What a client gets for each order of the service, and what that service has seen."""
+    service, port = Service(), free_ports(2)
+    home.mkdir()
+    with serving(service.handler()) as url, contextlib.ExitStack() as running:
+        (home / "gateway.toml").write_text(
+            f'listen = "127.0.0.1:{port}"\nmetrics = "127.0.0.1:{port + 1}"\nbackend = "{url}"\ncaller = "one"\n')
+        fronts = {"gateway": [program, "gateway", "--config", str(home / "gateway.toml")],
+                  "middleware": [str(work / "venv/bin/flask"), "--app", str(work / "relay.py"), "run", "--port", str(port)]}
+        if way in fronts:
+            env = {"SERVICE": url, "HAPAX_NODES": cluster.nodes, "HAPAX_CLUSTER": cluster.native, "HAPAX_TENANT": home.name,
+                   "PYTHONPATH": str(SDK / "python"), "PYTHONDONTWRITEBYTECODE": "1"}
+            running.enter_context(Server(fronts[way], env, home / way, port)).wait()
+        calls = json.dumps([[order, 1, None] for order in REFUSALS])
+        output = subprocess.check_output([*caller, f"http://127.0.0.1:{port}" if way in fronts else url, calls], timeout=TASK_TIMEOUT_S)
+    return json.loads(output), service.requests, service.charges
+
+
+def _results_in_typescript(cluster: Cluster, work: Path) -> Result:
+    service = Service()
+    with serving(service.handler()) as url:
+        output = subprocess.check_output(["node", work / "results.mjs", url, SDK / "typescript"],
+                                         env=os.environ | {"HAPAX_NODES": cluster.nodes}, timeout=TASK_TIMEOUT_S)
+    is_replayed = json.loads(output) == 2 * [{"id": "ch_result", "object": "charge"}] and service.requests.total() == 1
+    return Result("results in TypeScript", None if is_replayed else f"{output!r} after {service.requests}")
+
+
 def check(program: str, languages: Languages, directory: Path) -> Iterator[Result]:
-    callers = _install(languages.work / "stripe")
+    work = languages.work / "stripe"
+    callers = _install(work)
     with running_cluster(program, directory) as cluster:
+        for name, caller in callers.items():
+            ends = {way: _advised(caller, way, program, cluster, directory / f"{name}-{way}", work)
+                    for way in ("direct", "gateway", "middleware")}
+            yield Result(f"the client of {name}: advice", None if all(it == ends["direct"] for it in ends.values()) else str(ends))
+        if "express" in callers:
+            yield _results_in_typescript(cluster, work)
+
         for name, command in Languages(directory, list(callers)).applications("shop").items():
             bank = Bank(before=lambda order: order != "lost")
             env = {"HAPAX_NODES": cluster.nodes, "HAPAX_TENANT": name}

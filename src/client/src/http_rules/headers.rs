@@ -3,12 +3,18 @@
 //! The first response is sent with all of its headers. A replay has those that describe the response, and none meant
 //! for one client or one connection.
 
+use super::outcome::SHOULD_RETRY;
 use hapax_core::Metadata;
 use http::header::{self, HeaderName};
 use http::{HeaderMap, HeaderValue, StatusCode};
 
 /// Stored from every response, in addition to `content-type`, `access-control-*` and `grpc-*`.
-const KEPT: [HeaderName; 8] = [
+const KEPT: [HeaderName; 13] = [
+    header::CACHE_CONTROL,
+    header::CONTENT_LOCATION,
+    header::RETRY_AFTER,
+    HeaderName::from_static(SHOULD_RETRY[0]),
+    HeaderName::from_static(SHOULD_RETRY[1]),
     header::CONTENT_DISPOSITION,
     header::CONTENT_LANGUAGE,
     header::CONTENT_ENCODING,

@@ -1,8 +1,8 @@
 //! The outcome of a request by its response: done, permanently refused, failed, not done, or unknown.
 //!
 //! The header `Hapax-Outcome` decides; else an outcome configured for the status; else `grpc-status`; else the status.
-//! A handler may send any status after its effect, so none alone releases a key. Two responses say more than their status: a
-//! 401 with a challenge, and a redirect that repeats the request.
+//! A handler may send any status after its effect, so none alone releases a key. Three responses say more than their status: a
+//! 401 with a challenge, a redirect that repeats the request, and a refusal that asks for a retry.
 
 use super::grpc;
 use http::header::WWW_AUTHENTICATE;
@@ -10,6 +10,9 @@ use http::{HeaderMap, StatusCode};
 
 /// The header with which a service overrides the outcome derived from the status.
 pub(crate) const HEADER: &str = "hapax-outcome";
+
+/// The headers with which a service tells Stripe's clients, or those that Stainless generates, whether to retry.
+pub(crate) const SHOULD_RETRY: [&str; 2] = ["stripe-should-retry", "x-should-retry"];
 
 /// How the claim of a request ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,7 +63,12 @@ pub(crate) fn infer(
     has_begun: bool,
 ) -> Outcome {
     let is_untouched = !has_begun && !grpc.is_some_and(|it| it.has_message);
+    let says_true = |name| headers.get(name).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"true"));
     let by_status = match status.as_u16() {
+        // Stored, it would be the answer to the retry that it asks for.
+        400..=499 if SHOULD_RETRY.into_iter().any(says_true) => {
+            return if is_untouched { Outcome::Release } else { Outcome::InDoubt };
+        }
         // The request "has not been applied" (RFC 9110, section 15.5.2), and its client retries with a new token.
         401 if is_untouched && headers.contains_key(WWW_AUTHENTICATE) => return Outcome::Release,
         // The work is left to the request that follows the redirect.

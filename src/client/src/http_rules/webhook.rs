@@ -6,8 +6,8 @@ use hapax_core::{Dated, LogTime};
 use http::{HeaderName, StatusCode};
 use std::time::Duration;
 
-/// Stripe's command line resends an event for so long.
-const STRIPE_RESEND_MAX: Duration = Duration::from_hours(30 * 24);
+/// Stripe's command line resends an event for so long, and Adyen's queue retries it.
+const RESEND_MAX: Duration = Duration::from_hours(30 * 24);
 
 /// A sender of webhooks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +22,8 @@ pub enum Webhook {
     Shopify,
     /// Standard Webhooks: the id is in `Webhook-Id`.
     Standard,
-    /// Events of one payment share their `pspReference`, so the id also has `eventCode` and `success`.
+    /// Events of one payment share their `pspReference`, so the id also has `eventCode` and `success`. It is remembered as
+    /// long as one of Stripe.
     Adyen,
     /// The id is in `I-Twilio-Idempotency-Token`.
     Twilio,
@@ -81,7 +82,7 @@ impl Webhook {
 
     /// How long after an event its sender can resend it, if that is longer than the default policy remembers a key.
     pub(crate) fn resend_span(self) -> Option<Duration> {
-        (self == Self::Stripe).then_some(STRIPE_RESEND_MAX)
+        matches!(self, Self::Stripe | Self::Adyen).then_some(RESEND_MAX)
     }
 }
 

@@ -30,7 +30,7 @@
 //! | status | a retry |
 //! |---|---|
 //! | 2xx, 3xx, 4xx | gets the same response, with `Idempotent-Replayed: true` |
-//! | 401 with `WWW-Authenticate` | runs the service again, unless that had set a mark or a checkpoint, or made a claim |
+//! | 401 with `WWW-Authenticate`; a 4xx with `Stripe-Should-Retry: true` or `X-Should-Retry: true` | runs the service again, unless that had set a mark or a checkpoint, or made a claim |
 //! | 307, 308 | gets the same redirect; the request that follows it runs |
 //! | 408, 429, 5xx, an error of the service, an incomplete response | gets 409 `in_doubt` until the key is resolved |
 //!
@@ -364,7 +364,8 @@ impl<C> IdempotencyLayer<C> {
     }
 
     /// Replays another header of the first response. Stored by default: `content-type`, `content-language`,
-    /// `content-encoding`, `content-disposition`, `location`, `link`, `etag`, `last-modified`, `vary`,
+    /// `content-encoding`, `content-disposition`, `content-location`, `cache-control`, `retry-after`, `stripe-should-retry`,
+    /// `x-should-retry`, `location`, `link`, `etag`, `last-modified`, `vary`,
     /// `access-control-*` and `grpc-*`. Cookies, credentials and headers of one connection are never stored.
     pub fn keep_header(mut self, name: HeaderName) -> Self {
         self.settings.route.kept.more.push(name);

@@ -68,6 +68,13 @@ async fn a_node_warns_of_a_webhook_at_two_paths_or_under_a_short_retention() -> 
     ensure!(warns_of(&ended, "retention_max_ms"), "{ended}");
     ensure!(warns_of(&claim(&cluster, &route, "/b", json!({"id": "evt_1"}), "mismatch").await?, "any_path"));
 
+    let adyen = json!({"webhook": "adyen"});
+    let item = json!({"pspReference": "88", "eventCode": "AUTHORISATION", "success": "true"});
+    let event = json!({"notificationItems": [{"NotificationRequestItem": item}]});
+    let grant = claim(&cluster, &adyen, "/c", event, "granted").await?;
+    let ended = end(&cluster, &adyen, &grant, json!({"status": 200}), "completed").await?;
+    ensure!(warns_of(&ended, "retention_max_ms"), "{ended}");
+
     // A record without a path, as 0.2.0 wrote it, matches every path.
     let moving = json!({"webhook": "stripe", "on_failure": "retry", "any_path": true});
     let grant = claim(&cluster, &moving, "/a", json!({"id": "evt_2"}), "granted").await?;
