@@ -78,6 +78,13 @@ need_languages() {
     mkdir -p "$HAPAX_SDK_WORK"/{python,typescript,go,java}
 }
 
+# RabbitMQ 3 and 4. The second stays off the path, where its Erlang would run the first.
+need_brokers() {
+    need /usr/lib/rabbitmq/bin rabbitmq-server
+    (from_conda rabbitmq-4 rabbitmq-server=4.2.5) || skip "RabbitMQ 4 is missing, and micromamba did not install it"
+    export RABBITMQ_4=$CI_DIR/conda/rabbitmq-4
+}
+
 # What the tests of real nodes need.
 need_node_tools() {
     need cc gcc

@@ -51,7 +51,7 @@ phase_starter() {
 
 # The same under Spring Boot 3 and 4, and with Kafka and RabbitMQ.
 phase_spring() {
-    need /usr/lib/rabbitmq/bin rabbitmq-server
+    need_brokers
     test_spring test-slow
 }
 
@@ -61,6 +61,22 @@ phase_queues() {
     need /usr/lib/rabbitmq/bin rabbitmq-server
     build_debug
     src/sdk/check-frameworks queues "$program"
+}
+
+# Each consumer on each broker in each trouble: a message is done once, or is still there, or is parked once.
+phase_consumers() {
+    need_languages
+    need_brokers
+    build_debug
+    src/sdk/check-frameworks consumers "$program"
+}
+
+# Two of those pairs.
+phase_consumers_sample() {
+    need_languages
+    need_brokers
+    build_debug
+    src/sdk/check-frameworks consumers-sample "$program"
 }
 
 # The example of each framework under kills; Stripe's clients; Jest and Vitest with the packed SDK.

@@ -9,7 +9,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from . import matrix, queues, shops, stripe_clients, subjects
+from . import consumers, matrix, queues, shops, stripe_clients, subjects
 from .cluster import running_cluster
 from .languages import Languages
 from .processes import Result
@@ -24,7 +24,8 @@ def bench(program: str, languages: Languages, directory: Path) -> Iterator[Resul
 
 def main() -> int:
     checks = {"cases": subjects.check, "shops": shops.check, "stripe": stripe_clients.check, "bench": bench,
-              "matrix": matrix.check, "matrix-sample": matrix.check_sample, "queues": queues.check}
+              "matrix": matrix.check, "matrix-sample": matrix.check_sample, "queues": queues.check,
+              "consumers": consumers.check, "consumers-sample": consumers.check_sample}
     parser = argparse.ArgumentParser(prog="check-frameworks")
     parser.add_argument("check", choices=checks)
     parser.add_argument("program", help="target/debug/hapax-under-test")

@@ -10,7 +10,7 @@ import subprocess
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -26,8 +26,21 @@ MISMATCHES = 12  # Some for each consumer.
 OUTAGE_S = 60
 FREEZE_S = 20  # Longer than a lease, and than a broker waits for a silent consumer.
 RECOVER_AFTER_S = 30  # A frozen consumer can still charge.
-ALWAYS_FAILING = ("not JSON", json.dumps({"order": "never", "amount": 1}))
+ALWAYS_FAILING = (json.dumps({"order": "never", "amount": 1}),)
 POLICIES = "policies.default.lease_ms = 10000"
+
+
+def ask(desk: Server, path: str, texts: Sequence[str | None] = ()) -> Any:
+    """Asks Java's `Desk`."""
+    status, answer = fetch(desk.port, path, list(texts))
+    assert status == 200, f"{path}: {answer}"
+    return answer
+
+
+def create_topics(desk: Server, name: str, partitions: int, cleanup: str, with_parked: bool) -> None:
+    ask(desk, f"/kafka/create/{name}", [str(partitions), cleanup])
+    for place in (".parked", ".parked-for-review") if with_parked else ():
+        ask(desk, f"/kafka/create/{name}{place}", ["1", "delete"])
 
 
 class Bank:
@@ -138,8 +151,8 @@ class Drill:
         assert self._ask("review") == MISMATCHES, "exactly the mismatches must be parked for review"
         assert self._cluster.count(self._broker, "in_doubt") == 0, "keys are left in doubt"
 
-    def _ask(self, verb: str, body: object = None) -> int:
-        return int(fetch(self._desk.port, f"/{self._broker}/{verb}", body)[1])
+    def _ask(self, verb: str, body: Sequence[str] = ()) -> int:
+        return int(ask(self._desk, f"/{self._broker}/{verb}/payments", body))
 
 
 def _in_rabbitmq(directory: Path, address: str) -> int:
@@ -161,8 +174,10 @@ def check(program: str, languages: Languages, directory: Path) -> Iterator[Resul
     ):
         cluster.set_policies(POLICIES)
         desk.wait()
+        create_topics(desk, "payments", 6, "delete", with_parked=True)
+        ask(desk, "/rabbit/create/payments", ["classic"])  # A quorum queue's count lags.
         unacknowledged: dict[str, Callable[[], int]] = {
-            "kafka": lambda: int(fetch(desk.port, "/kafka/left")[1]),
+            "kafka": lambda: int(ask(desk, "/kafka/left/payments")),
             "rabbit": lambda: _in_rabbitmq(directory, rabbitmq["RABBITMQ"]),
         }
 

@@ -9,7 +9,8 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 
 from fixture import API_OFFSET, cluster, find_program
@@ -50,27 +51,32 @@ def postgresql(directory: Path) -> Iterator[dict[str, str]]:
 
 
 @contextlib.contextmanager
-def kafka(directory: Path) -> Iterator[dict[str, str]]:
+def kafka(directory: Path, brokers: int = 1) -> Iterator[dict[str, str]]:
+    """The first broker is also the controller."""
     classpath = directory / "kafka.classpath"
     subprocess.run(["mvn", "--batch-mode", "--quiet", "--file", Path(__file__).with_name("kafka"), "dependency:build-classpath",
                     f"-Dmdep.outputFile={classpath}"], check=True)
     java = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classpath.read_text()]
 
-    port = free_ports(2)
-    settings = {
-        "process.roles": "broker,controller", "node.id": 1, "log.dirs": directory / "kafka-data",
-        "listeners": f"PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{port + 1}", "controller.listener.names": "CONTROLLER",
-        "controller.quorum.voters": f"1@127.0.0.1:{port + 1}", "group.initial.rebalance.delay.ms": 0,
-        "offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 1,
-    }
-    config = directory / "kafka.properties"
-    config.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-    subprocess.run([*java, "kafka.tools.StorageTool", "format", "-t", "A" * 21 + "w", "-c", str(config)],
-                   check=True, capture_output=True)
-
-    with Server([*java, "kafka.Kafka", str(config)], {}, directory / "kafka", port) as server:
-        server.wait()
-        yield {"KAFKA": f"127.0.0.1:{port}"}
+    controller = free_ports(1 + brokers)
+    with contextlib.ExitStack() as running:
+        for number in range(1, brokers + 1):
+            settings = {
+                "process.roles": "broker" + ",controller" * (number == 1), "node.id": number,
+                "listeners": f"PLAINTEXT://127.0.0.1:{controller + number}" + f",CONTROLLER://127.0.0.1:{controller}" * (number == 1),
+                "controller.listener.names": "CONTROLLER", "controller.quorum.voters": f"1@127.0.0.1:{controller}",
+                "log.dirs": directory / f"kafka-data-{number}", "group.initial.rebalance.delay.ms": 0,
+                "offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 1,
+                "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1,
+                "transaction.state.log.num.partitions": 1,
+            }
+            config = directory / f"kafka-{number}.properties"
+            config.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+            subprocess.run([*java, "kafka.tools.StorageTool", "format", "-t", "A" * 21 + "w", "-c", str(config)],
+                           check=True, capture_output=True)
+            server = Server([*java, "kafka.Kafka", str(config)], {}, directory / f"kafka-{number}", controller + number)
+            running.enter_context(server).wait()
+        yield {"KAFKA": f"127.0.0.1:{controller + 1}"}
 
 
 def rabbitmq_environment(directory: Path, port: int) -> dict[str, str]:
@@ -79,7 +85,8 @@ def rabbitmq_environment(directory: Path, port: int) -> dict[str, str]:
     settings = {
         "NODENAME": "test@localhost", "NODE_IP_ADDRESS": "127.0.0.1", "NODE_PORT": port, "DIST_PORT": port + 1,
         "MNESIA_BASE": home / "data", "LOG_BASE": home / "logs", "ENABLED_PLUGINS_FILE": home / "plugins",
-        "CONFIG_FILE": home / "none", "CONF_ENV_FILE": home / "none",
+        "CONFIG_FILE": home / "none", "ADVANCED_CONFIG_FILE": directory / "rabbitmq.config", "LOGS": "-",
+        "CONF_ENV_FILE": home / "none",
     }
     return {
         "HOME": str(home), "ERL_EPMD_ADDRESS": "127.0.0.1", "ERL_EPMD_PORT": str(port + 2),
@@ -89,14 +96,20 @@ def rabbitmq_environment(directory: Path, port: int) -> dict[str, str]:
 
 
 @contextlib.contextmanager
-def rabbitmq(directory: Path) -> Iterator[dict[str, str]]:
-    if not RABBITMQ.exists():
-        raise SystemExit("the tests need RabbitMQ: install the package rabbitmq-server")
+def rabbitmq(directory: Path, major: int = 3, consumer_timeout_ms: int | None = None) -> Iterator[dict[str, str]]:
+    """Version 3 is the system's. Version 4 is that of the conda environment that `RABBITMQ_4` names."""
+    prefix = Path(os.environ.get("RABBITMQ_4", "/nowhere"))
+    program = (RABBITMQ if major == 3 else prefix / "lib/rabbitmq/sbin") / "rabbitmq-server"
+    if not program.exists():
+        raise SystemExit("the tests need RabbitMQ: install the package rabbitmq-server, and name conda-forge's in RABBITMQ_4")
+    timeouts = f"{{consumer_timeout, {consumer_timeout_ms}}}, {{channel_tick_interval, 250}}" if consumer_timeout_ms else ""
+    (directory / "rabbitmq.config").write_text(f"[{{rabbit, [{timeouts}]}}].")
+
     port = free_ports(3)
-    env = rabbitmq_environment(directory, port)
+    env = rabbitmq_environment(directory, port) | ({} if major == 3 else {"PATH": f"{prefix}/bin:{os.environ['PATH']}"})
     with Server(["epmd"], env, directory / "epmd", port + 2) as names:
         names.wait()
-        with Server([f"{RABBITMQ}/rabbitmq-server"], env, directory / "rabbitmq", port) as server:
+        with Server([str(program)], env, directory / "rabbitmq", port) as server:
             server.wait()
             yield {"RABBITMQ": f"127.0.0.1:{port}"}
 
@@ -108,7 +121,10 @@ def secure_node(directory: Path) -> Iterator[dict[str, str]]:
 
 
 def main() -> int:
-    servers = {"postgresql": postgresql, "kafka": kafka, "rabbitmq": rabbitmq, "secure-node": secure_node}
+    servers: dict[str, Callable[[Path], contextlib.AbstractContextManager[dict[str, str]]]] = {
+        "postgresql": postgresql, "kafka": partial(kafka, brokers=2), "rabbitmq": rabbitmq, "rabbitmq-4": partial(rabbitmq, major=4),
+        "secure-node": secure_node,
+    }
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
     with tempfile.TemporaryDirectory(prefix="hapax-servers-") as directory, contextlib.ExitStack() as running:
         env = dict(os.environ)

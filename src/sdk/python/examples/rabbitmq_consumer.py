@@ -16,12 +16,16 @@ import hapax
 BANK = os.environ.get("BANK", "http://127.0.0.1:9000")
 RECOVER_AFTER = timedelta(milliseconds=int(os.environ.get("RECOVER_AFTER_MS", "900000")))
 FAILURES_MAX = int(os.environ.get("FAILURES_MAX", "300"))
-FOR_A_PERSON = ("mismatch", "spent", "too_old", "error")  # If these kept coming, they would run when their keys have expired.
-PARKED = "payments.parked"
-REVIEW = "payments.parked-for-review"
+#: These will never work, or would run when their keys have expired if they kept coming.
+FOR_A_PERSON = ("invalid", "too_large", "mismatch", "spent", "too_old", "error")
+QUEUE = os.environ.get("QUEUE", "payments")
+PARKED = QUEUE + ".parked"
+REVIEW = QUEUE + ".parked-for-review"
+RETURNS = "x-delivery-count"
+RETURNS_MAX = 2  # A quorum queue drops a message at its 21st return, and each restart returns all that are prefetched.
 QUEUED_AT = "hapax-queued-at-ms"
 STARTED_AT_MS = int(os.environ.get("STARTED_AT_MS", "0"))  # For a backlog that no consumer has paid yet.
-client = hapax.Client()
+client = hapax.Client(timeout=float(os.environ.get("TIMEOUT_S", "10")))
 
 
 def ask_bank(path, body, meanings):
@@ -40,9 +44,13 @@ def queued_at_ms(properties):
 
 
 def pay(body, queued_ms):
-    payment = json.loads(body)
+    try:
+        payment = json.loads(body)
+        key = payment["order"].encode()
+    except (ValueError, LookupError, TypeError, AttributeError) as error:
+        raise hapax.HapaxError({"reply": "invalid", "detail": f"it is no payment: {error!r}"}) from None
     client.execute(
-        "payments.charge", payment["order"], payment,
+        "payments.charge", key, payment,
         lambda run: ask_bank("/charges", body, {402: hapax.Reject("declined"), 429: hapax.NothingHappened("the bank is busy")}),
         recover=lambda doubt: ask_bank("/charges/" + quote(doubt.key, safe=""), None, {404: hapax.NothingHappened("not found")}),
         recover_after=RECOVER_AFTER, wait_ms=1000,
@@ -63,8 +71,6 @@ def settle(body, queued_ms, pause):
             logging.warning("not paid: %s", error)
             if error.reply in FOR_A_PERSON:
                 return REVIEW
-            if error.reply in ("invalid", "too_large"):
-                return PARKED
             doubts += error.reply == "in_doubt"
             failures += error.reply == "try_again"  # Time lifts the others.
         except Exception:
@@ -74,17 +80,27 @@ def settle(body, queued_ms, pause):
     return PARKED
 
 
+def declare(connection, queue):
+    """Each look at a parked message returns it, so its queue must have no delivery limit."""
+    try:
+        with connection.channel() as channel:
+            channel.queue_declare(queue, durable=True, arguments={"x-queue-type": "quorum", "x-delivery-limit": 2**31 - 1})
+    except pika.exceptions.ChannelClosedByBroker as refusal:
+        raise SystemExit(f"{queue} may drop messages: move them to {QUEUE}, and delete it ({refusal.reply_text})") from None
+
+
 def consume(connection):
+    declare(connection, PARKED)
+    declare(connection, REVIEW)
     channel = connection.channel()
-    for queue in (PARKED, REVIEW):
-        channel.queue_declare(queue, durable=True, arguments={"x-queue-type": "quorum"})
     channel.confirm_delivery()  # A publish now raises unless the broker confirms it.
     channel.basic_qos(prefetch_count=20)
-    for delivery, properties, body in channel.consume("payments"):
-        queued_ms = queued_at_ms(properties)
-        if queue := settle(body, queued_ms, connection.sleep):  # That pause sends heartbeats.
+    for delivery, properties, body in channel.consume(QUEUE):
+        queued_ms, headers = queued_at_ms(properties), dict(properties.headers or {})
+        is_worn = int(headers.pop(RETURNS, 0)) >= RETURNS_MAX  # Its copy at the end of the queue counts from zero.
+        if queue := QUEUE if is_worn else settle(body, queued_ms, connection.sleep):  # That pause sends heartbeats.
             properties.delivery_mode = pika.DeliveryMode.Persistent.value
-            properties.headers = {**(properties.headers or {}), QUEUED_AT: str(queued_ms)}
+            properties.headers = {**headers, QUEUED_AT: str(queued_ms)}
             properties.expiration = properties.user_id = None
             channel.basic_publish("", queue, body, properties, mandatory=True)
         channel.basic_ack(delivery.delivery_tag)

@@ -11,7 +11,8 @@ from typing import Any, Final, NoReturn, cast
 import celery
 from celery import Task, current_task
 from celery.exceptions import Ignore, Reject, Retry, SoftTimeLimitExceeded, TaskPredicate
-from celery.signals import before_task_publish
+from celery.signals import before_task_publish, task_failure
+from kombu import Exchange, Queue
 
 from ._aio import AsyncClient
 from ._attempt import left_doubt
@@ -29,6 +30,7 @@ _FINAL_REPLIES: Final = ("invalid", "too_large", "too_late")
 _DOUBT_BACKOFF_S_MAX: Final = 600.0
 #: What makes the broker deliver a task again after a crash or its hard time limit.
 _REDELIVERY: Final = {"acks_late": True, "reject_on_worker_lost": True, "acks_on_timeout": False}
+_PARK_BACKOFF_S: Final = 5.0
 _DOUBTS_HEADER: Final = "hapax_doubts"
 _QUEUED_AT_HEADER: Final = "hapax_queued_at"
 
@@ -41,7 +43,8 @@ def idempotent_task(operation: str, *, key: Callable[..., Any], request: Callabl
 
     While another worker holds the key, or the cluster refuses it for now, the task comes again after `poll_interval`. While its
     key is in doubt, that pause doubles. After NothingHappened it is retried within `max_retries`.
-    With `revision`, it fails with Superseded without any retry."""
+    With `revision`, it fails with Superseded without any retry. A task that fails without its work being over is copied to the queue
+    `NAME.parked-for-review`."""
     if not isinstance(poll_interval, timedelta) or poll_interval <= timedelta(0):
         raise ValueError(f"poll_interval must be a positive timedelta, not {poll_interval!r}")
     pause = poll_interval.total_seconds()
@@ -129,10 +132,41 @@ def _postpone(task: Task, why: Exception, seconds: float, headers: dict[str, int
     signature = task.signature_from_request(countdown=seconds, retries=task.request.retries)
     signature.options["headers"] = {**(signature.options.get("headers") or {}), **(headers or {})}
     try:
-        signature.apply_async()
+        _send(task, signature)
     except Exception as error:
         raise Reject(error, requeue=True) from error
     raise Retry(exc=why, when=seconds, sig=signature)
+
+
+def _send(task: Task, signature: Any) -> None:
+    """By default Celery does not wait for RabbitMQ to confirm a message."""
+    with task.app.connection_for_write(transport_options={"confirm_publish": True}) as connection:
+        signature.apply_async(connection=connection)
+
+
+def _park(sender: Task, exception: BaseException, **_: object) -> None:
+    """Copies a task that has failed for good to a queue of its own, before Celery acknowledges and so drops it."""
+    request, is_over = sender.request, isinstance(exception, HapaxError) and _is_over(exception)
+    if sender.name not in _task_names or request.called_directly or request.is_eager or is_over:
+        return
+
+    route = request.delivery_info or {}
+    name = f"{route.get('routing_key') or route.get('exchange')}.parked-for-review"
+    signature = sender.signature_from_request(queue=Queue(name, Exchange(name), name), retries=0, expires=None)
+    while True:
+        try:
+            _send(sender, signature)
+        except Exception:  # noqa: PERF203
+            _log.exception("%s[%s] cannot be parked in %s", sender.name, request.id, name)
+            time.sleep(_PARK_BACKOFF_S)
+        else:
+            _log.error("%s[%s] is parked in %s", sender.name, request.id, name)
+            return
+
+
+def _is_over(error: HapaxError) -> bool:
+    """Whether the work is done, or refused for good."""
+    return error.reply in ("rejected", "superseded") or (error.reply == "spent" and error.answer.get("outcome") in ("success", "rejected"))
 
 
 def _date(sender: str, headers: dict[str, Any], **_: object) -> None:
@@ -162,4 +196,5 @@ def _watch_binding() -> None:
 
 
 before_task_publish.connect(_date)
+task_failure.connect(_park)
 _watch_binding()

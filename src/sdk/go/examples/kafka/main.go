@@ -17,12 +17,17 @@ import (
 	"hapax"
 )
 
+var (
+	topic = cmp.Or(os.Getenv("QUEUE"), "payments")
+	group = cmp.Or(os.Getenv("GROUP"), "shop")
+)
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
 	client := must(hapax.New(hapax.Config{}))
 	kafka := must(kgo.NewClient(kgo.SeedBrokers(cmp.Or(os.Getenv("KAFKA"), "127.0.0.1:9092")),
-		kgo.ConsumerGroup("shop"), kgo.ConsumeTopics("payments"), kgo.SessionTimeout(10*time.Second),
+		kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.SessionTimeout(10*time.Second),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.AutoCommitMarks()))
 	defer kafka.Close()
 
@@ -30,7 +35,7 @@ func main() {
 		fetches := kafka.PollRecords(ctx, 20)
 		fetches.EachError(func(_ string, _ int32, err error) { log.Print(err) })
 		for _, record := range fetches.Records() {
-			if !settle(ctx, client, kafka, record) {
+			if !isForAnotherGroup(record) && !settle(ctx, client, kafka, record) {
 				break // A later mark would acknowledge this record too.
 			}
 			kafka.MarkCommitRecords(record)
@@ -66,7 +71,8 @@ func settle(ctx context.Context, client *hapax.Client, kafka *kgo.Client, record
 			}
 		case "mismatch", "spent", "too_old", "rejected": // If it kept coming, it would run when its key has expired.
 			place = ".parked-for-review"
-		case "invalid", "too_large":
+		case "invalid", "too_large": // It will never work.
+			place = ".parked-for-review"
 		case "", "try_again": // The work has failed.
 			if failures++; failures < failuresMax {
 				continue
@@ -76,6 +82,9 @@ func settle(ctx context.Context, client *hapax.Client, kafka *kgo.Client, record
 		}
 
 		if err = kafka.ProduceSync(ctx, parked(record, record.Topic+place)).FirstErr(); err == nil {
+			if err = kafka.CommitRecords(ctx, record); err != nil { // Marks are committed seconds later.
+				log.Print("it may be parked again: ", err)
+			}
 			return true
 		}
 		log.Print("not parked: ", err)

@@ -233,3 +233,16 @@ def test_autoretry_runs_the_task_again_if_its_exception_is_retryable(app):
         return "paid"
 
     assert (deliver(charge)[1], deliver(charge, retries=1)) == ([1], ("paid", []))
+
+
+@pytest.mark.parametrize(("failure", "parked"), [(hapax.NothingHappened(), 1), (hapax.Reject("declined"), 0), (ValueError(), 0)])
+def test_a_task_that_fails_for_good_is_parked_unless_its_work_is_over(app, failure, parked):
+    @app.task(max_retries=0, shared=False)
+    @once(rejected=ValueError)
+    def charge():
+        raise failure
+
+    request = {"id": "id", "delivery_info": {"exchange": "", "routing_key": "celery"}}
+    trace_task(charge, "id", (), {}, request, app=app)
+    with app.connection() as connection, connection.SimpleQueue("celery.parked-for-review", no_ack=True) as queue:
+        assert [queue.get_nowait().headers["id"] for _ in range(queue.qsize())] == ["id"] * parked

@@ -18,7 +18,7 @@ import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.kafka.annotation.KafkaListener;
 
-/** The consumer of {@code check-frameworks queues}. {@code BROKER} is {@code kafka} or {@code rabbit}. */
+/** The consumer of {@code check-frameworks queues} and {@code consumers}. {@code BROKER} is {@code kafka} or {@code rabbit}. */
 @EnableAutoConfiguration
 public class Payments {
     private static final HttpClient BANK = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
@@ -37,7 +37,7 @@ public class Payments {
     static SpringApplicationBuilder app(Class<?> source) {
         return new SpringApplicationBuilder(source).web(WebApplicationType.NONE).bannerMode(Banner.Mode.OFF).properties(
                 "spring.datasource.url=jdbc:sqlite::memory:", "logging.level.root=warn", "hapax.consumers.retry-for=3s",
-                "spring.kafka.bootstrap-servers=${KAFKA}", "spring.kafka.consumer.group-id=shop",
+                "spring.kafka.bootstrap-servers=${KAFKA}", "spring.kafka.consumer.group-id=${GROUP:shop}",
                 "spring.kafka.consumer.auto-offset-reset=earliest", "spring.kafka.consumer.max-poll-records=50",
                 "spring.kafka.consumer.properties.session.timeout.ms=10000",
                 "spring.kafka.consumer.properties.max.poll.interval.ms=45000",
@@ -45,8 +45,8 @@ public class Payments {
                 "spring.rabbitmq.listener.simple.prefetch=20");
     }
 
-    @KafkaListener(topics = "payments", autoStartup = "#{'${BROKER}' == 'kafka'}")
-    @RabbitListener(queues = "payments", autoStartup = "#{'${BROKER}' == 'rabbit'}")
+    @KafkaListener(topics = "${QUEUE:payments}", autoStartup = "#{'${BROKER}' == 'kafka'}")
+    @RabbitListener(queues = "${QUEUE:payments}", autoStartup = "#{'${BROKER}' == 'rabbit'}")
     @Idempotent(operation = "payments.charge", key = "#payment.order", recover = "find", recoverAfter = "${RECOVER_AFTER_MS}ms")
     public void charge(Payment payment) throws IOException, InterruptedException {
         int status = call(request("").POST(BodyPublishers.ofString(Codec.standard().encode(payment))));

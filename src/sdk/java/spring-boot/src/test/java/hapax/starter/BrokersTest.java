@@ -13,14 +13,18 @@ import hapax.spring.ParkedMessages;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Base64;
 import java.util.Date;
 import java.util.List;
 import java.util.Map;
+import java.util.Random;
 import java.util.UUID;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
+import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.serialization.Deserializer;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -120,7 +124,8 @@ class BrokersTest {
         }).released());
     }
 
-    private void settlesEachKind(SpringApplicationBuilder app, String broker) throws Exception {
+    /** "garbled" is parked for review if it cannot be read. */
+    private void settlesEachKind(SpringApplicationBuilder app, String broker, int unreadable) throws Exception {
         try (var context = app.run()) {
             var parked = context.getBean(broker + "ParkedMessages", ParkedMessages.class);
             send(context, broker, "paid", "paid", "declined", "declined", "busy", "crash", "garbled", "never", "last");
@@ -130,28 +135,29 @@ class BrokersTest {
             assertTrue(Apps.runs(name + "never") <= 6, "it comes again without a pause");
 
             release(context);
-            assertEquals(3, parked.resend(name));
+            assertEquals(3 - unreadable, parked.resend(name));
             send(context, broker, "end");
             Apps.until(() -> Apps.runs(name + "end") == 1);
             assertEquals("completed", Apps.state(context, name + "crash"));
-            assertEquals(2, parked.resend(name));
+            assertEquals(2 - unreadable, parked.resend(name));
+            assertEquals(unreadable, parked.resend(name, ParkedMessages.Place.REVIEW));
         }
     }
 
     @Test
     void kafka() throws Exception {
         settlesEachKind(app(OfKafka.class).properties("spring.kafka.consumer.value-deserializer=" + Picky.class.getName()),
-                "kafka");
+                "kafka", 1);
     }
 
     @Test
     void rabbit() throws Exception {
-        settlesEachKind(app(OfRabbit.class), "rabbit");
+        settlesEachKind(app(OfRabbit.class), "rabbit", 1);
     }
 
     @Test
     void aListenerThatCallsExecute() throws Exception {
-        settlesEachKind(app(WithExecute.class), "kafka");
+        settlesEachKind(app(WithExecute.class), "kafka", 0);
     }
 
     /** Kafka would delete an old record from a topic that it has created by itself. */
@@ -213,6 +219,72 @@ class BrokersTest {
             release(context);
             Apps.until(() -> Apps.runs(name + "last") == 1);
             assertEquals(2, Apps.runs(name + "crash"));
+        }
+    }
+
+    private static Admin admin() {
+        return Admin.create(Map.of("bootstrap.servers", System.getenv("KAFKA")));
+    }
+
+    @Test
+    @SuppressWarnings("unchecked")
+    void aParkedTopicIsAsSafeAsItsSourceAlsoIfItWasNot() throws Exception {
+        try (var admin = admin()) {
+            var limits = Map.of("max.message.bytes", "5000000", "min.insync.replicas", "2");
+            admin.createTopics(List.of(new NewTopic(name, 1, (short) 2).configs(limits), new NewTopic(name + ".parked", 1, (short) 1)))
+                    .all().get();
+            var random = new byte[2_000_000];
+            new Random(1).nextBytes(random);
+
+            try (var context = app(OfKafka.class).properties("spring.kafka.producer.properties.max.request.size=5000000").run()) {
+                context.getBean(KafkaTemplate.class).send(name, "k", Base64.getEncoder().encodeToString(random)).join();
+                send(context, "kafka", "crash", "last");
+                Apps.until(() -> Apps.runs(name + "last") == 1);
+            }
+            for (String parked : List.of(name + ".parked", name + ".parked-for-review")) {
+                var resource = new ConfigResource(ConfigResource.Type.TOPIC, parked);
+                assertEquals("2", admin.describeConfigs(List.of(resource)).all().get().get(resource).get("min.insync.replicas").value());
+                assertEquals(2, admin.describeTopics(List.of(parked)).allTopicNames().get().get(parked).partitions().get(0).replicas().size());
+            }
+        }
+    }
+
+    @Test
+    void theRecordsOfAGroupThatIsGoneStayParked() throws Exception {
+        try (var context = app(OfKafka.class).run()) {
+            send(context, "kafka", "crash", "last");
+            Apps.until(() -> Apps.runs(name + "last") == 1);
+        }
+        for (int sent : List.of(0, 1)) {
+            try (var context = app(OfKafka.class).properties("spring.kafka.listener.auto-startup=false")
+                    .run("--spring.kafka.consumer.group-id=" + (sent == 0 ? "renamed" : name))) {
+                assertEquals(sent, context.getBean("kafkaParkedMessages", ParkedMessages.class).resend(name));
+            }
+        }
+    }
+
+    @Test
+    void whatWasParkedUnderADeliveryLimitIsMovedAtTheStart() throws Exception {
+        try (var context = app().run()) {
+            context.getBean(AmqpAdmin.class).declareQueue(QueueBuilder.durable(name + ".parked").quorum().build());
+            context.getBean(RabbitTemplate.class).convertAndSend(name + ".parked", name + "earlier");
+            Apps.until(() -> context.getBean(AmqpAdmin.class).getQueueInfo(name + ".parked").getMessageCount() == 1);
+        }
+        try (var context = app(OfRabbit.class).run()) {
+            Apps.until(() -> context.getBean(AmqpAdmin.class).getQueueInfo(name + ".parked.kept") != null);
+            var template = context.getBean(RabbitTemplate.class);
+            for (int looks = 0; looks < 25;) {
+                looks += template.execute(channel -> {
+                    var message = channel.basicGet(name + ".parked.kept", false);
+                    if (message != null) {
+                        channel.basicReject(message.getEnvelope().getDeliveryTag(), true);
+                    }
+                    return message == null ? 0 : 1;
+                });
+            }
+            Apps.until(() -> context.getBean(AmqpAdmin.class).getQueueInfo(name + ".parked.kept").getMessageCount() == 1);
+            assertEquals(1, context.getBean("rabbitParkedMessages", ParkedMessages.class).resend(name));
+            Apps.until(() -> Apps.runs(name + "earlier") == 1);
         }
     }
 

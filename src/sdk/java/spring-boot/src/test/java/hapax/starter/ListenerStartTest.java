@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import hapax.HapaxClient;
 import hapax.spring.Idempotent;
 import hapax.spring.ParksMessages;
+import java.lang.reflect.Proxy;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -14,7 +15,10 @@ import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.annotation.Bean;
 import org.springframework.kafka.annotation.KafkaListener;
 import org.springframework.kafka.annotation.RetryableTopic;
+import org.springframework.kafka.config.ConcurrentKafkaListenerContainerFactory;
+import org.springframework.kafka.config.KafkaListenerContainerFactory;
 import org.springframework.kafka.config.KafkaListenerEndpointRegistry;
+import org.springframework.kafka.core.ConsumerFactory;
 import org.springframework.kafka.listener.DefaultErrorHandler;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.EnableAsync;
@@ -69,6 +73,36 @@ class ListenerStartTest {
         public void pay(String key) {}
     }
 
+    /** Of a kind that the starter does not know, as that of a share group is. */
+    static class OtherFactory {
+        @Bean
+        KafkaListenerContainerFactory<?> other(ConsumerFactory<Object, Object> consumers) {
+            var inner = new ConcurrentKafkaListenerContainerFactory<Object, Object>();
+            inner.setConsumerFactory(consumers);
+            inner.setAutoStartup(false);
+            return (KafkaListenerContainerFactory<?>) Proxy.newProxyInstance(getClass().getClassLoader(),
+                    new Class<?>[] {KafkaListenerContainerFactory.class}, (proxy, method, arguments) -> method.invoke(inner, arguments));
+        }
+
+        @KafkaListener(topics = "audit", containerFactory = "other")
+        public void unrelated(String text) {}
+    }
+
+    static class AlsoInAnother {
+        @KafkaListener(topics = "payments")
+        @KafkaListener(topics = "refunds", containerFactory = "other")
+        @Idempotent(operation = "op", key = "#key")
+        public void pay(String key) {}
+    }
+
+    static class CallsInAnother {
+        @Autowired
+        HapaxClient client;
+
+        @KafkaListener(topics = "payments", containerFactory = "other")
+        public void pay(String key) {}
+    }
+
     @ParksMessages
     static class Declared extends OfKafka {}
 
@@ -88,6 +122,15 @@ class ListenerStartTest {
     @Test
     void unlessItsListenersDeclareThatItParksOrDoNotUseHapax() {
         try (var context = app(Declared.class, OwnHandler.class).run()) {
+            assertEquals(2, context.getBean(KafkaListenerEndpointRegistry.class).getListenerContainers().size());
+        }
+    }
+
+    @Test
+    void soIsAListenerInAContainerThatCannotBeGuarded() {
+        Apps.assertDoesNotStart("AlsoInAnother.pay", app(OtherFactory.class, AlsoInAnother.class));
+        Apps.assertDoesNotStart("share group", app(OtherFactory.class, CallsInAnother.class));
+        try (var context = app(OtherFactory.class, OfKafka.class).run()) {
             assertEquals(2, context.getBean(KafkaListenerEndpointRegistry.class).getListenerContainers().size());
         }
     }

@@ -8,7 +8,7 @@ public interface ParkedMessages {
     enum Place {
         /** {@code NAME.parked}, for work that has failed or is in doubt. */
         PARKED,
-        /** {@code NAME.parked-for-review}. Sending these again can repeat work: its key expires, or it has none. */
+        /** {@code NAME.parked-for-review}. Sending these again can repeat work: its key expires, or it has none, or it cannot be read. */
         REVIEW;
 
         public String of(String name) {
@@ -19,6 +19,8 @@ public interface ParkedMessages {
     /**
      * Moves what is now in a place back to the topic or queue {@code name}, and returns the number of messages. Each is removed
      * after the broker has confirmed its copy, so a failure can leave both.
+     *
+     * @throws IOException also for a compacted topic, in which an old record would replace the newest of its key
      */
     long resend(String name, Place from) throws IOException, InterruptedException;
 

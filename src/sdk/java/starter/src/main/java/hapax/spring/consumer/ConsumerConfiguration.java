@@ -12,6 +12,11 @@ import org.springframework.kafka.core.ConsumerFactory;
 /** Guards the listeners of Kafka and RabbitMQ that use Hapax. */
 @Configuration(proxyBeanMethods = false)
 public class ConsumerConfiguration {
+    @Bean
+    UnguardedListeners hapaxUnguardedListeners(ConfigurableListableBeanFactory beans, ObjectProvider<Containers> guards) {
+        return new UnguardedListeners(beans, guards.stream().toList());
+    }
+
     @Configuration(proxyBeanMethods = false)
     @ConditionalOnClass(name = "org.springframework.kafka.config.KafkaListenerContainerFactory")
     static class WithKafka {
@@ -23,7 +28,8 @@ public class ConsumerConfiguration {
         @Bean
         ParkedMessages kafkaParkedMessages(KafkaContainers containers, ObjectProvider<ConsumerFactory<?, ?>> consumers) {
             return (topic, from) -> containers.parkingOf(topic)
-                    .orElseGet(() -> new KafkaParking(consumers.getObject().getConfigurationProperties())).resend(topic, from);
+                    .orElseGet(() -> new KafkaParking(consumers.getObject().getConfigurationProperties(), containers.groups))
+                    .resend(topic, from);
         }
     }
 

@@ -45,9 +45,26 @@ abstract class Containers implements BeanPostProcessor {
         }
     }
 
+    /** {@code method} is null if the whole class listens. */
+    record Listener(Class<?> type, Method method) {
+        static Listener of(Object bean, Method method) {
+            Class<?> type = ClassUtils.getUserClass(AopProxyUtils.ultimateTargetClass(bean));
+            return new Listener(type, method == null ? null : AopUtils.getMostSpecificMethod(method, type));
+        }
+
+        IllegalStateException refusal(String danger) {
+            return new IllegalStateException("the listener " + type.getName() + (method == null ? "" : "." + method.getName())
+                    + " may lose messages that fail, since " + danger
+                    + ". If it keeps each failed message itself, declare that with @ParksMessages");
+        }
+    }
+
     final Map<String, ParkedMessages> parkings = new ConcurrentHashMap<>();
 
-    private final ConfigurableListableBeanFactory beans;
+    /** How many containers each method has got, or each class that listens as a whole. */
+    final Map<Listener, Integer> seen = new ConcurrentHashMap<>();
+
+    final ConfigurableListableBeanFactory beans;
     private final Class<?> factoryType;
 
     Containers(ConfigurableListableBeanFactory beans, Class<?> factoryType) {
@@ -91,8 +108,10 @@ abstract class Containers implements BeanPostProcessor {
      * @param obstacle what no error handler could make safe, with its remedy; or null
      */
     Scope scopeOf(Object bean, Method method, String obstacle, boolean hasOwnHandler) {
-        Class<?> type = ClassUtils.getUserClass(AopProxyUtils.ultimateTargetClass(bean));
-        Set<Method> handlers = method != null ? Set.of(AopUtils.getMostSpecificMethod(method, type))
+        Listener listener = Listener.of(bean, method);
+        seen.merge(listener, 1, Integer::sum);
+        Class<?> type = listener.type();
+        Set<Method> handlers = method != null ? Set.of(listener.method())
                 : MethodIntrospector.selectMethods(type, (ReflectionUtils.MethodFilter) it -> Libraries.isAnnotated(it,
                         "org.springframework.kafka.annotation.KafkaHandler",
                         "org.springframework.amqp.rabbit.annotation.RabbitHandler"));
@@ -115,9 +134,7 @@ abstract class Containers implements BeanPostProcessor {
         }
 
         if (!has.test(ParksMessages.class.getName()) && (!annotated.isEmpty() || dependsOnHapax(bean))) {
-            String name = type.getName() + (method == null ? "" : "." + method.getName());
-            throw new IllegalStateException("the listener " + name + " may lose messages that fail, since " + danger
-                    + ". If it keeps each failed message itself, declare that with @ParksMessages");
+            throw listener.refusal(danger);
         }
         return Scope.NONE;
     }

@@ -29,7 +29,7 @@ public final class Delivery {
 
     public enum Step { ACKNOWLEDGE, TRY_LATER, PARK, REVIEW }
 
-    private enum Kind { OVER, PASSING, FAILED, STUCK, NEEDS_A_PERSON }
+    private enum Kind { OVER, PASSING, FAILED, IN_DOUBT, NEEDS_A_PERSON }
 
     private final HapaxProperties.Consumers options;
     private Long failsSinceMs;
@@ -58,7 +58,7 @@ public final class Delivery {
             case OVER -> Step.ACKNOWLEDGE;
             case PASSING -> Step.TRY_LATER;
             case FAILED -> nowMs - failsSinceMs < options.retryFor().toMillis() ? Step.TRY_LATER : Step.PARK;
-            case STUCK -> Step.PARK;
+            case IN_DOUBT -> Step.PARK;
             case NEEDS_A_PERSON -> Step.REVIEW;
         };
     }
@@ -102,7 +102,7 @@ public final class Delivery {
         } else if (Libraries.isAny(cause.getClass(), "org.springframework.transaction.CannotCreateTransactionException")) {
             return Kind.PASSING;
         }
-        return OF_BAD_MESSAGES.contains(cause.getClass().getSimpleName()) ? Kind.STUCK : Kind.FAILED;
+        return OF_BAD_MESSAGES.contains(cause.getClass().getSimpleName()) ? Kind.NEEDS_A_PERSON : Kind.FAILED;
     }
 
     private Kind kind(HapaxException refusal) {
@@ -116,9 +116,8 @@ public final class Delivery {
         return switch (refusal.reply().name()) {
             case "superseded" -> Kind.OVER;
             case "spent" -> outcome.equals("success") || outcome.equals("rejected") ? Kind.OVER : Kind.NEEDS_A_PERSON;
-            case "in_doubt" -> options.keepOrder() ? Kind.PASSING : Kind.STUCK;
-            case "mismatch", "too_old", "revision_conflict" -> Kind.NEEDS_A_PERSON;
-            case "invalid", "too_large" -> Kind.STUCK;
+            case "in_doubt" -> options.keepOrder() ? Kind.PASSING : Kind.IN_DOUBT;
+            case "mismatch", "too_old", "revision_conflict", "invalid", "too_large" -> Kind.NEEDS_A_PERSON;
             case "try_again" -> Kind.FAILED;
             default -> Kind.PASSING;
         };

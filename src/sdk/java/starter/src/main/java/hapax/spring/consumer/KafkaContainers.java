@@ -3,10 +3,17 @@ package hapax.spring.consumer;
 import hapax.internal.Log;
 import java.lang.reflect.Method;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Properties;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.boot.context.properties.bind.Binder;
+import org.springframework.core.env.Environment;
 import org.springframework.kafka.config.AbstractKafkaListenerContainerFactory;
 import org.springframework.kafka.config.MethodKafkaListenerEndpoint;
 import org.springframework.kafka.config.MultiMethodKafkaListenerEndpoint;
@@ -19,6 +26,13 @@ import org.springframework.util.CollectionUtils;
 final class KafkaContainers extends Containers {
     /** The time for calls that an outage can take from one poll: a claim, an outcome and a verdict. */
     private static final int TIMEOUTS_PER_POLL = 3;
+
+    /** Where Boot lets an application choose the isolation level. Its consumers have one in any case. */
+    private static final List<String> ISOLATION_PROPERTIES = List.of("spring.kafka.consumer.isolation-level",
+            "spring.kafka.consumer.properties.isolation.level", "spring.kafka.properties.isolation.level");
+
+    /** The topics that this application's listeners read, with their groups. */
+    final Set<KafkaGroup> groups = ConcurrentHashMap.newKeySet();
 
     KafkaContainers(ConfigurableListableBeanFactory beans) {
         super(beans, AbstractKafkaListenerContainerFactory.class);
@@ -37,15 +51,31 @@ final class KafkaContainers extends Containers {
         Method method = listener instanceof MultiMethodKafkaListenerEndpoint ? null : listener.getMethod();
         boolean hasOwnHandler = container.getCommonErrorHandler() != null || hasErrorHandler(listener);
         Scope scope = scopeOf(listener.getBean(), method, obstacle(container.getContainerProperties(), config), hasOwnHandler);
-        KafkaTimes.add(container, properties().consumers());
+        String group = Objects.toString(container.getGroupId(), "");
+        listener.getTopics().forEach(topic -> groups.add(new KafkaGroup(topic, group)));
+        KafkaInterceptor.add(container, group, properties().consumers());
+        if (scope == Scope.ALL || dependsOnHapax(listener.getBean())) {
+            readCommitted(container.getContainerProperties());
+        }
         if (scope != Scope.NONE) {
-            var parking = new KafkaParking(config);
+            var parking = new KafkaParking(config, groups);
             listener.getTopics().forEach(topic -> parkings.put(topic, parking));
-            container.setCommonErrorHandler(new KafkaErrorHandler(parking, properties().consumers(), scope,
+            container.setCommonErrorHandler(new KafkaErrorHandler(parking, group, properties().consumers(), scope,
                     () -> dependsOnHapax(listener.getBean()), container::isRunning));
         }
         if (scope == Scope.ALL) {
             checkPollLimit(config);
+        }
+    }
+
+    /** By default a consumer also gets the records of transactions that were aborted. */
+    private void readCommitted(ContainerProperties container) {
+        Binder settings = Binder.get(beans.getBean(Environment.class));
+        if (ISOLATION_PROPERTIES.stream().noneMatch(name -> settings.bind(name, String.class).isBound())) {
+            var own = new Properties(); // Its factory may share them with other containers.
+            CollectionUtils.mergePropertiesIntoMap(container.getKafkaConsumerProperties(), own);
+            own.putIfAbsent(ConsumerConfig.ISOLATION_LEVEL_CONFIG, "read_committed");
+            container.setKafkaConsumerProperties(own);
         }
     }
 

@@ -24,16 +24,18 @@ final class KafkaErrorHandler extends DefaultErrorHandler {
 
     private final Map<TopicPartition, Failing> failing = new ConcurrentHashMap<>();
     private final KafkaParking parking;
+    private final String group;
     private final HapaxProperties.Consumers options;
     private final Containers.Scope scope;
     private final BooleanSupplier usesHapax;
     /** Tries as often as Spring does, and then parks what Spring would drop. */
     private final DefaultErrorHandler keeping;
 
-    KafkaErrorHandler(KafkaParking parking, HapaxProperties.Consumers options, Containers.Scope scope,
+    KafkaErrorHandler(KafkaParking parking, String group, HapaxProperties.Consumers options, Containers.Scope scope,
             BooleanSupplier usesHapax, BooleanSupplier isRunning) {
         this.scope = scope;
         this.parking = parking;
+        this.group = group;
         this.options = options;
         this.usesHapax = usesHapax;
         keeping = new DefaultErrorHandler((record, failure) -> keep(record, failure, isRunning));
@@ -75,13 +77,13 @@ final class KafkaErrorHandler extends DefaultErrorHandler {
         Failing record = failing.compute(partition,
                 (same, last) -> last != null && last.offset == offset ? last : new Failing(offset, new Delivery(options)));
         return Settling.settle("the record " + partition + "@" + offset, record.delivery, failure,
-                (place, reason) -> parking.park(partition, offset, place, reason), scope);
+                (place, reason) -> parking.park(group, partition, offset, place, reason), scope);
     }
 
     private void keep(ConsumerRecord<?, ?> record, Exception failure, BooleanSupplier isRunning) {
         var partition = new TopicPartition(record.topic(), record.partition());
         if (!Settling.keep("the record " + partition + "@" + record.offset(), failure,
-                (place, reason) -> parking.park(partition, record.offset(), place, reason), isRunning)) {
+                (place, reason) -> parking.park(group, partition, record.offset(), place, reason), isRunning)) {
             throw new KafkaException("the consumer is stopping");
         }
     }

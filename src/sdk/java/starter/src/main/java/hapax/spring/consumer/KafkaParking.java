@@ -1,21 +1,19 @@
 package hapax.spring.consumer;
 
+import static hapax.spring.consumer.KafkaTopics.await;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import hapax.internal.Check;
+import hapax.internal.Log;
 import hapax.spring.ParkedMessages;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Set;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Future;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AdminClientConfig;
-import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.admin.RecordsToDelete;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
@@ -24,7 +22,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.Producer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
-import org.apache.kafka.common.errors.TopicExistsException;
+import org.apache.kafka.common.errors.GroupIdNotFoundException;
 import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
@@ -36,9 +34,12 @@ final class KafkaParking implements ParkedMessages {
     private static final int RECORD_BYTES_MAX = 32 << 20;
 
     private final Map<String, Object> connection;
+    /** Those of this application. */
+    private final Set<KafkaGroup> groups;
 
     /** Of a consumer's properties, it keeps those that say how to connect. */
-    KafkaParking(Map<String, Object> consumer) {
+    KafkaParking(Map<String, Object> consumer, Set<KafkaGroup> groups) {
+        this.groups = groups;
         connection = new HashMap<>(consumer);
         connection.keySet().removeIf(name -> ConsumerConfig.configNames().contains(name)
                 && !AdminClientConfig.configNames().contains(name));
@@ -47,19 +48,22 @@ final class KafkaParking implements ParkedMessages {
         connection.put("default.api.timeout.ms", (int) CALL_TIMEOUT.toMillis());
     }
 
-    void park(TopicPartition partition, long offset, Place place, String reason) throws IOException, InterruptedException {
-        String parked = place.of(partition.topic());
-        try (var consumer = consumer(); var producer = producer()) {
-            if (consumer.partitionsFor(parked).isEmpty()) {
-                create(parked);
-            }
-
+    void park(String group, TopicPartition partition, long offset, Place place, String reason)
+            throws IOException, InterruptedException {
+        try (var consumer = consumer(); var producer = producer(); var admin = Admin.create(connection)) {
             consumer.assign(List.of(partition));
             consumer.seek(partition, offset);
-            var record = consumer.poll(CALL_TIMEOUT).records(partition).stream().filter(it -> it.offset() == offset).findAny()
+            var record = consumer.poll(CALL_TIMEOUT).records(partition).stream().findFirst()
                     .orElseThrow(() -> new IOException("the broker has not sent the record again"));
+            // Compaction has replaced it, or no interceptor has seen it because it cannot be read.
+            if (record.offset() != offset || KafkaGroup.isForAnother(record, group)) {
+                return;
+            }
 
+            String parked = place.of(partition.topic());
+            new KafkaTopics(admin).prepare(parked, partition.topic());
             keepTime(record);
+            new KafkaGroup(partition.topic(), group).writeTo(record.headers());
             record.headers().add(Delivery.REASON_HEADER, reason.getBytes(UTF_8))
                     .add(PARTITION_HEADER, Integer.toString(partition.partition()).getBytes(UTF_8));
             await(producer.send(copy(record, parked, null)));
@@ -80,7 +84,11 @@ final class KafkaParking implements ParkedMessages {
                 consumer.seekToBeginning(List.of(partition));
                 long end = ends.get(partition);
                 while (consumer.position(partition) < end) {
-                    count += sendBack(read(consumer, partition, end), producer, topic);
+                    if (new KafkaTopics(admin).isCompacted(topic)) {
+                        throw new IOException(topic + " is compacted, so an old record would replace the newest of its key: let its "
+                                + "producer write the present values of the keys in " + from.of(topic) + ", and then delete those");
+                    }
+                    count += sendBack(read(consumer, partition, end), producer, topic, admin);
                     var sent = RecordsToDelete.beforeOffset(Math.min(consumer.position(partition), end));
                     await(admin.deleteRecords(Map.of(partition, sent)).all());
                 }
@@ -99,15 +107,34 @@ final class KafkaParking implements ParkedMessages {
         return records;
     }
 
-    private static int sendBack(List<ConsumerRecord<byte[], byte[]>> records, Producer<byte[], byte[]> producer, String topic)
+    /** A record that no group would take goes to the end of its parked topic instead. */
+    private int sendBack(List<ConsumerRecord<byte[], byte[]>> records, Producer<byte[], byte[]> producer, String topic, Admin admin)
             throws IOException, InterruptedException {
+        var listens = new HashMap<KafkaGroup, Boolean>();
+        int count = 0;
         for (var record : records) {
             keepTime(record);
+            KafkaGroup group = KafkaGroup.of(record.headers()).orElse(null);
+            if (!listens.containsKey(group)) {
+                listens.put(group, group == null || groups.contains(group) || hasMembers(admin, group));
+            }
+            if (!listens.get(group)) {
+                Log.warningOnce("the records of the group " + group.name() + " stay in " + record.topic() + " while it has no consumer");
+                await(producer.send(copy(record, record.topic(), record.partition())));
+                continue;
+            }
+
             Header origin = record.headers().lastHeader(PARTITION_HEADER);
             record.headers().remove(PARTITION_HEADER).remove(Delivery.REASON_HEADER);
             await(producer.send(copy(record, topic, origin == null ? null : Integer.valueOf(new String(origin.value(), UTF_8)))));
+            count++;
         }
-        return records.size();
+        return count;
+    }
+
+    private static boolean hasMembers(Admin admin, KafkaGroup group) throws IOException, InterruptedException {
+        var described = admin.describeConsumerGroups(List.of(group.name())).describedGroups().get(group.name());
+        return KafkaTopics.awaitUnless(GroupIdNotFoundException.class, described).filter(it -> !it.members().isEmpty()).isPresent();
     }
 
     private static void keepTime(ConsumerRecord<?, ?> record) {
@@ -118,19 +145,6 @@ final class KafkaParking implements ParkedMessages {
     /** It gets a new time: with its own, the topic's retention could remove it before it is read. A header has that. */
     private static ProducerRecord<byte[], byte[]> copy(ConsumerRecord<byte[], byte[]> record, String topic, Integer partition) {
         return new ProducerRecord<>(topic, partition, record.key(), record.value(), record.headers());
-    }
-
-    /** A topic that the broker creates by itself would drop its records after a week. */
-    private void create(String name) throws IOException, InterruptedException {
-        var topic = new NewTopic(name, Optional.of(1), Optional.empty())
-                .configs(Map.of("retention.ms", "-1", "retention.bytes", "-1", "cleanup.policy", "delete"));
-        try (var admin = Admin.create(connection)) {
-            await(admin.createTopics(List.of(topic)).all());
-        } catch (IOException e) {
-            if (!(e.getCause() instanceof TopicExistsException)) {
-                throw e;
-            }
-        }
     }
 
     private KafkaConsumer<byte[], byte[]> consumer() {
@@ -144,13 +158,5 @@ final class KafkaParking implements ParkedMessages {
         config.putAll(Map.of("acks", "all", "linger.ms", 0, "compression.type", "gzip", "max.request.size", RECORD_BYTES_MAX,
                 "max.block.ms", CALL_TIMEOUT.toMillis(), "delivery.timeout.ms", (int) CALL_TIMEOUT.toMillis()));
         return new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer());
-    }
-
-    private static void await(Future<?> confirmation) throws IOException, InterruptedException {
-        try {
-            confirmation.get();
-        } catch (ExecutionException e) {
-            throw new IOException("Kafka has not confirmed: " + e.getCause().getMessage(), e.getCause());
-        }
     }
 }

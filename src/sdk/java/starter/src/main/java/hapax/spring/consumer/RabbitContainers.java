@@ -1,9 +1,14 @@
 package hapax.spring.consumer;
 
 import com.rabbitmq.client.Channel;
+import hapax.internal.Log;
 import hapax.spring.HapaxProperties;
+import hapax.spring.ParkedMessages.Place;
 import hapax.spring.method.Libraries;
+import java.io.IOException;
 import java.lang.reflect.Method;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 import org.aopalliance.aop.Advice;
@@ -12,14 +17,25 @@ import org.springframework.amqp.core.AcknowledgeMode;
 import org.springframework.amqp.core.Message;
 import org.springframework.amqp.rabbit.config.AbstractRabbitListenerContainerFactory;
 import org.springframework.amqp.rabbit.listener.AbstractMessageListenerContainer;
+import org.springframework.amqp.rabbit.listener.ConsumeOkEvent;
 import org.springframework.amqp.rabbit.listener.MethodRabbitListenerEndpoint;
 import org.springframework.amqp.rabbit.listener.MultiMethodRabbitListenerEndpoint;
 import org.springframework.amqp.rabbit.listener.api.ChannelAwareMessageListener;
 import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.context.ApplicationListener;
 
 /** Wraps the listeners of Spring AMQP, so that they return only when their message is over or parked. */
-final class RabbitContainers extends Containers {
+final class RabbitContainers extends Containers implements ApplicationListener<ConsumeOkEvent> {
+    /**
+     * A quorum queue drops a message at its delivery limit, by default 20, and each restart or consumer timeout counts for all that
+     * are prefetched. After so many returns a message is renewed. That changes the order, so with {@code keep-order} it waits longer.
+     */
+    private static final int RETURNS_MAX = 2;
+    private static final int ORDERED_RETURNS_MAX = 10;
+
+    private final Set<String> rescued = ConcurrentHashMap.newKeySet();
+
     RabbitContainers(ConfigurableListableBeanFactory beans) {
         super(beans, AbstractRabbitListenerContainerFactory.class);
     }
@@ -46,6 +62,20 @@ final class RabbitContainers extends Containers {
         }
     }
 
+    @Override
+    public void onApplicationEvent(ConsumeOkEvent event) {
+        try {
+            if (parkings.get(event.getQueue()) instanceof RabbitParking parking && rescued.add(event.getQueue())) {
+                parking.rescue(event.getQueue());
+            }
+        } catch (IOException | RuntimeException e) {
+            rescued.remove(event.getQueue());
+            Log.error("the parked messages of " + event.getQueue() + " cannot be checked for a delivery limit", e);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
     private static String obstacle(MethodRabbitListenerEndpoint listener, AbstractMessageListenerContainer container) {
         if (listener.isBatchListener() || container.isConsumerBatchEnabled()) {
             return "a batch has no key of its own: listen to single messages";
@@ -58,7 +88,7 @@ final class RabbitContainers extends Containers {
         return null;
     }
 
-    /** It keeps a message between its tries. A quorum queue counts each return, and drops the message at its delivery limit. */
+    /** It keeps a message between its tries, since a quorum queue counts each return. */
     private record Guarded(ChannelAwareMessageListener inner, AbstractMessageListenerContainer container, RabbitParking parking,
             HapaxProperties.Consumers options, Scope scope, BooleanSupplier usesHapax) implements ChannelAwareMessageListener {
         @Override
@@ -67,8 +97,19 @@ final class RabbitContainers extends Containers {
             String name = "a message of " + message.getMessageProperties().getConsumerQueue();
             // RabbitMQ dates no message by default. Its first claim cannot be much older than its first delivery.
             long queuedAtMs = RabbitTimes.of(message.getMessageProperties()).orElseGet(System::currentTimeMillis);
-            Settling.Park park = (place, reason) -> parking.park(message, place, reason, queuedAtMs);
+            Settling.Park park = (place, reason) -> {
+                if (!channel.isOpen()) {
+                    throw new IOException("the broker has taken it back");
+                }
+                parking.park(message, place, reason, queuedAtMs);
+            };
             BooleanSupplier isRunning = () -> container.isActive() && channel.isOpen() && !Thread.currentThread().isInterrupted();
+
+            long returns = RabbitParking.returnsOf(message);
+            if (returns >= (options.keepOrder() ? ORDERED_RETURNS_MAX : RETURNS_MAX) && channel.isOpen()
+                    && (scope == Scope.ALL || usesHapax.getAsBoolean()) && renew(name, message, queuedAtMs, park)) {
+                return;
+            }
 
             do {
                 try {
@@ -79,12 +120,28 @@ final class RabbitContainers extends Containers {
                         if (Settling.settle(name, delivery, failure, park, scope)) {
                             return;
                         }
+                    } else if (returns > 0 && !mustKeep(failure) && usesHapax.getAsBoolean()) {
+                        // Spring would return it until the broker drops it.
+                        if (Settling.keep(name, failure, park, isRunning)) {
+                            return;
+                        }
                     } else if (!mustKeep(failure) || Settling.keep(name, failure, park, isRunning)) {
                         throw failure;
                     }
                 }
             } while (isRunning.getAsBoolean());
             throw new ImmediateRequeueAmqpException("the consumer is stopping"); // With a cause, Spring might drop the message.
+        }
+
+        /** Returns whether the broker has a copy: in its own queue or, if that is full, among the parked ones. */
+        private boolean renew(String name, Message message, long queuedAtMs, Settling.Park park) throws InterruptedException {
+            try {
+                parking.renew(message, queuedAtMs);
+                Log.warningOnce(name + " has come back often, and goes to the end of its queue before a delivery limit drops it");
+                return true;
+            } catch (IOException | RuntimeException e) {
+                return Settling.park(name, e, park, Place.PARKED);
+            }
         }
 
         /** Whether Spring may drop a message with protected work for this failure. */

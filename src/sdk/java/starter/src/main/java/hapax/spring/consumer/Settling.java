@@ -66,7 +66,8 @@ final class Settling {
         }
     }
 
-    private static boolean park(String message, Throwable failure, Park parking, Place place) throws InterruptedException {
+    /** Returns whether it has. */
+    static boolean park(String message, Throwable failure, Park parking, Place place) throws InterruptedException {
         try {
             parking.park(place, Delivery.reason(failure));
             Log.error(message + (place == Place.REVIEW ? " is parked for review" : " is parked"), Delivery.unwrap(failure));
