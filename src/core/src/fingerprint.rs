@@ -69,6 +69,9 @@ impl Fields {
     /// The start of the name that is reserved for the digest of a request's types. The name of a language follows.
     pub const TYPES: &str = "hapax:types:";
 
+    /// The name that is reserved for the digest of a typed request without its fields that are null.
+    pub const WITHOUT_NULLS: &str = "hapax:without-nulls";
+
     /// Checks count and names.
     ///
     /// # Errors
@@ -115,6 +118,23 @@ impl Fields {
         // It comes first, since the last field gives way to the exact form.
         self.0.insert(0, FieldDigest { name: format!("{}{language}", Self::TYPES), digest });
         Ok(self)
+    }
+
+    /// Adds the digest of the request without its fields that are null, unless it has no types. It takes a slot too.
+    #[must_use]
+    pub fn with_nulls_left_out(mut self, digest: [u8; 32]) -> Self {
+        if self.types().is_some() && self.without_nulls().is_none() {
+            if self.0.len() == limits::FIELDS {
+                self.0.remove(self.as_slice().len() - 1);
+            }
+            self.0.insert(1, FieldDigest { name: Self::WITHOUT_NULLS.to_owned(), digest });
+        }
+        self
+    }
+
+    /// That digest, if there is one.
+    pub(crate) fn without_nulls(&self) -> Option<&[u8; 32]> {
+        self.0.get(1).filter(|field| field.name == Self::WITHOUT_NULLS).map(|field| &field.digest)
     }
 
     /// The digest of the request's types, if there is one.

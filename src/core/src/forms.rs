@@ -45,6 +45,12 @@ impl Forms {
         self.is_comparable(other) && ours.digest[..bytes] == theirs.digest[..bytes]
     }
 
+    /// The digest of a typed request without its fields that are null. One that has none sends no digest of its own for that.
+    pub(crate) fn without_nulls<'a>(&'a self, fields: &'a Fields) -> &'a [u8] {
+        let whole = self.exact.as_ref().map_or(&self.fingerprint.digest[..], |exact| &exact[..]);
+        &fields.without_nulls().map_or(whole, |digest| &digest[..])[..size_of::<Exact>()]
+    }
+
     /// Whether both have a form of the same algorithm.
     #[must_use]
     pub fn is_comparable(&self, other: &Self) -> bool {

@@ -152,7 +152,7 @@ func TestATokenIsReadForEachCall(t *testing.T) {
 	testkit.Is(t, os.WriteFile(filepath.Join(dir, "ca.crt"), authority, 0o600), nil)
 	c := testkit.Client(t, hapax.Config{Nodes: []string{node.URL}, SecurityDir: dir})
 	for _, token := range []string{"first", "renewed"} {
-		testkit.Is(t, os.WriteFile(filepath.Join(dir, "token"), []byte(token+"\n"), 0o600), nil)
+		testkit.Is(t, os.WriteFile(filepath.Join(dir, "token"), []byte("\uFEFF"+token+"\r\n"), 0o600), nil)
 		testkit.Equal(t, record(t, c, "k").Label, "Bearer "+token)
 	}
 }

@@ -74,7 +74,7 @@ func untyped[T any](lookup func(context.Context, Doubt) (*T, error)) untypedLook
 		value, err := lookup(ctx, d)
 		if rejection := ending.Find[*ending.Rejection](err); rejection != nil {
 			found := newCompletion(OutcomeRejected, rejection.Result)
-			return &found, nil
+			return &found, found.err
 		}
 		if err != nil || value == nil {
 			return nil, err
@@ -83,7 +83,7 @@ func untyped[T any](lookup func(context.Context, Doubt) (*T, error)) untypedLook
 			return nil, nil
 		}
 		found := newCompletion(OutcomeSuccess, *value)
-		if exact.IsLazy(found.err) {
+		if found.err != nil { // Stored without it, no caller would ever get the result.
 			return nil, found.err
 		}
 		if _, isVoid := any(*value).(struct{}); !isVoid && (isEmpty(found.result) || isZeroStruct(*value)) {

@@ -30,7 +30,7 @@ func (c *Client) claimBodies(operation string, p ClaimParams) ([]wire.Body, erro
 	}
 	c.noteFields(operation, data, p.Fields)
 
-	description, err := exact.Describe(p.Request, p.counts, p.leadsToField)
+	description, err := exact.Describe(p.Request, data, p.counts, p.leadsToField)
 	if err != nil {
 		return nil, invalid("the request cannot be compared", err)
 	}

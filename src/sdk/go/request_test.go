@@ -74,6 +74,44 @@ func TestRequestsWithTheSameJSONAreToldApart(t *testing.T) {
 	}
 }
 
+func TestANewFieldThatIsNilIsNoMismatchAndAnyOtherNullIs(t *testing.T) {
+	before := func(more any) any {
+		type order struct{ More any }
+		return order{more}
+	}
+	after := func(more any, coupon *int) any {
+		type order struct {
+			More   any
+			Coupon *int
+		}
+		return order{more, coupon}
+	}
+	patch := func(coupon string) any {
+		type order struct {
+			Coupon json.RawMessage `json:",omitempty"`
+		}
+		return order{json.RawMessage(coupon)}
+	}
+
+	c := testkit.Client(t, hapax.Config{})
+	for name, test := range map[string]struct {
+		first, second any
+		want          error
+	}{
+		"added":    {before(1), after(1, nil), nil},
+		"removed":  {after(1, nil), before(1), nil},
+		"set":      {before(1), after(1, new(int)), hapax.ErrMismatch},
+		"in a map": {before(map[string]any{}), before(map[string]any{"a": nil}), hapax.ErrMismatch},
+		"a patch":  {patch(""), patch("null"), hapax.ErrMismatch},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var bank ledger
+			testkit.Is(t, bank.pay(c, t.Name(), test.first, nil), nil)
+			testkit.Is(t, bank.pay(c, t.Name(), test.second, nil), test.want)
+		})
+	}
+}
+
 func TestAHiddenFieldWithoutAFormIsRefused(t *testing.T) {
 	c, cycle := testkit.Client(t, hapax.Config{}), new(transfer)
 	cycle.Parent = cycle

@@ -108,6 +108,7 @@ function resultStore(calls, retention_ms, { encode }) {
   return async ({ operation, key, ...members }, { outcome, result }) => {
     demand(outcome !== "success" || !isResponse(result) || result.ok, "the status of a Response that is found", "2xx");
     const { packed } = await storedForm(operation, result, outcome === "success" ? { encode } : {});
+    demand(packed !== undefined, "what the lookup finds", "a result that can be stored: convert it, or give `encode`");
     const verdict = { ...members, verdict: "complete", outcome, retention_ms };
     /** @param {boolean} keep */
     const send = (keep) => calls.call("resolve", operation, key, { ...verdict, ...storedMembers(packed, keep) });

@@ -34,17 +34,29 @@ impl<T> Payload<T> {
     /// is recorded without its result: the cluster must know that the work ended, or the next caller would run it
     /// again.
     pub(crate) fn outcome(&self, class: OutcomeClass, value: &T) -> Outcome {
-        // A value whose encoder panics has no byte form either: the effect has happened nevertheless.
-        let encoded = catch_unwind(AssertUnwindSafe(|| (self.encode)(value)));
-        let Ok(Ok((result, metadata))) = encoded else {
-            return Outcome { class, result: crate::omitted(&[]), metadata: Metadata::default() };
-        };
+        // The effect has happened nevertheless.
+        let omitted = || Outcome { class, result: crate::omitted(&[]), metadata: Metadata::default() };
+        self.encoded(class, value).unwrap_or_else(omitted)
+    }
+
+    /// The outcome of what a lookup has found. Without a form it has none, so its key stays in doubt.
+    pub(crate) fn found(&self, class: OutcomeClass, value: &T) -> Option<Outcome> {
+        let outcome = self.encoded(class, value);
+        if outcome.is_none() {
+            tracing::error!("the result of a lookup cannot be encoded, so its key stays in doubt");
+        }
+        outcome
+    }
+
+    /// `None` if the encoder fails or panics.
+    fn encoded(&self, class: OutcomeClass, value: &T) -> Option<Outcome> {
+        let (result, metadata) = catch_unwind(AssertUnwindSafe(|| (self.encode)(value))).ok()?.ok()?;
         let fits = result.size_bytes() <= RESULT_BYTES && metadata.size_bytes() <= METADATA_BYTES;
         let mut outcome = Outcome { class, result, metadata };
         if !fits {
             omit_result(&mut outcome);
         }
-        outcome
+        Some(outcome)
     }
 }
 

@@ -95,7 +95,7 @@ impl Reconcile {
                 counts.failed += 1;
                 continue;
             };
-            let outcome = |class, value| Some(payload.outcome(class, &value));
+            let outcome = |class, value| payload.found(class, &value);
             let Some(ask) = doubt.resolution(finding, "reconcile", outcome) else {
                 counts.unknown += 1;
                 continue;

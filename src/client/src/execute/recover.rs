@@ -92,7 +92,7 @@ where
             return Ok(first);
         }
         let finding = doubt.unless_failed(lookup(doubt.clone()).await).unwrap_or(Finding::Unknown);
-        let outcome = |class, value| Some(payload.outcome(class, &value));
+        let outcome = |class, value| payload.found(class, &value);
         let Some(mut ask) = doubt.resolution(finding, "recover", outcome) else { return Ok(first) };
         ask.retention_ms = ask.outcome.as_ref().and(execute.retention_ms());
         let client = execute.client.with_trace(execute.client.trace.parent(execute.claim.trace.as_ref()));

@@ -64,6 +64,24 @@ impl Document {
         Ok(Self { form, may_round: false })
     }
 
+    /// Its form without the members that are null, if it has any.
+    pub(super) fn without_nulls(&self) -> Option<Vec<u8>> {
+        let (mut tokens, mut kept) = (Tokens(&self.form), Vec::new());
+        let (mut copied, mut last) = (0, 0);
+        while let Some(token) = tokens.next() {
+            let end = self.form.len() - tokens.0.len();
+            let start = end - token.len();
+            if token == b"null" && self.form[..start].ends_with(b":") {
+                kept.extend_from_slice(&self.form[copied..last]);
+                // One comma goes with it: the one before it, or after the first member the next one.
+                let is_first = kept.pop_if(|byte| *byte == b',').is_none();
+                copied = end + usize::from(is_first && tokens.0.starts_with(b","));
+            }
+            last = start;
+        }
+        (copied > 0).then(|| [&kept, &self.form[copied..]].concat())
+    }
+
     /// The whole document.
     pub(crate) fn root(&self) -> Json<'_> {
         Json(&self.form)
@@ -159,6 +177,20 @@ pub(crate) fn object_of<'a>(mut members: Vec<(&str, Json<'a>)>) -> Vec<Cow<'a, [
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn members_that_are_null_go_and_items_stay() {
+        let rest =
+            |text: &str| Document::exact(text.as_bytes()).unwrap().without_nulls().map(String::from_utf8);
+        for (text, expected) in [
+            (r#"{"a":null}"#, "{}"),
+            (r#"{"a":null,"b":null,"c":1,"d":null,"e":null,"f":2,"g":null}"#, r#"{"c":1,"f":2}"#),
+            (r#"[null,{"a,":",","b":null},{"a":{"b":null}}]"#, r#"[null,{"a,":","},{"a":{}}]"#),
+        ] {
+            assert_eq!(rest(text), Some(Ok(expected.to_owned())));
+        }
+        assert_eq!(rest(r#"{"a":[null],"b":"c:null"}"#), None);
+    }
     use proptest::prelude::*;
 
     fn form(text: &str) -> Vec<u8> {

@@ -33,6 +33,14 @@ impl Print {
         Ok(Self::in_full(digests, fields))
     }
 
+    /// The exact digest of a JSON text, or of its `chosen` fields, without the members that are null. `None` if it has none.
+    #[must_use]
+    pub fn digest_without_nulls(text: &[u8], chosen: Option<&[(&str, &str)]>) -> Option<[u8; 32]> {
+        str::from_utf8(text).ok().filter(|text| text.contains("null"))?;
+        let rest = Document::exact(text).ok()?.without_nulls()?;
+        chosen.map_or(Some(sha256(&rest)), |chosen| Some(choose(&rest, chosen).ok()?.0.exact))
+    }
+
     /// The fingerprint for a get, which carries no fields: it has both forms of a JSON request, as [`super::json`] does.
     #[must_use]
     pub fn to_get(&self) -> Fingerprint {
@@ -129,8 +137,11 @@ fn choose(text: &[u8], chosen: &[(&str, &str)]) -> Result<(Digests, Fields), Inv
         if !pointer.is_empty() && !pointer.starts_with('/') {
             return Err(Invalid::new("fields", "a pointer does not begin with /"));
         }
-        if *name == Fields::EXACT || name.starts_with(Fields::TYPES) {
-            return Err(Invalid::new("fields", "the names hapax:exact and hapax:types:… are reserved"));
+        if [Fields::EXACT, Fields::WITHOUT_NULLS].contains(name) || name.starts_with(Fields::TYPES) {
+            return Err(Invalid::new(
+                "fields",
+                "the names hapax:exact, hapax:without-nulls and hapax:types:… are reserved",
+            ));
         }
         let value = document.pointer(pointer);
         // An absent field has the digest of no bytes; no value has an empty form.

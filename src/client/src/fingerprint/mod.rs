@@ -29,6 +29,7 @@ use crate::digest::sha256;
 use document::Document;
 use hapax_core::{Fields, Fingerprint, Invalid};
 use serde::Serialize;
+use type_names::Types;
 
 /// Computes a fingerprint over raw bytes.
 ///
@@ -80,8 +81,13 @@ pub fn of<T: Serialize + ?Sized>(value: &T) -> Result<Print, Invalid> {
     let text = text.ok().filter(|_| is_finite(value)).ok_or(Invalid::new("body", "has no JSON form"))?;
     let fingerprint = json(&text)?;
 
-    let fields = match type_names::digest(value) {
-        Some(digest) => Fields::default().with_types("rust", digest)?,
+    let fields = match type_names::describe(value) {
+        Some(Types { names, meant_nulls }) => {
+            let fields = Fields::default().with_types("rust", names)?;
+            let rest = Print::digest_without_nulls(&text, None);
+            let with_meant = |meant| sha256(&[rest.unwrap_or(fingerprint.digest), meant].concat());
+            meant_nulls.map(with_meant).or(rest).into_iter().fold(fields, Fields::with_nulls_left_out)
+        }
         // A lookup that has missed would make all requests the same.
         None if text == b"null" => {
             return Err(Invalid::new(

@@ -5,6 +5,7 @@
 
 use crate::bytes::Blob;
 use crate::command::Claim;
+use crate::fingerprint::Fields;
 use crate::forms::Forms;
 use crate::missing_id;
 use crate::policy::Mode;
@@ -76,11 +77,21 @@ pub(crate) fn is_same_request(record: &Record, claim: &Claim, format: u8) -> boo
         true
     } else if format >= 5 && record.fields.has_other_types(&claim.fields) {
         false
+    } else if format >= 5 && differs_only_in_nulls(record, claim) {
+        true
     } else if format >= 3 {
         record.forms().is_same(&forms(claim))
     } else {
         record.fingerprint == claim.fingerprint
     }
+}
+
+/// Whether both have the same types, of which one has gained or lost fields that are null.
+fn differs_only_in_nulls(record: &Record, claim: &Claim) -> bool {
+    let (ours, theirs) = (&record.fields, &claim.fields);
+    ours.types().is_some()
+        && ours.types() == theirs.types()
+        && record.forms().without_nulls(ours) == forms(claim).without_nulls(theirs)
 }
 
 fn forms(claim: &Claim) -> Forms {
@@ -212,7 +223,7 @@ fn mismatch(record: &Record, claim: &Claim) -> Mismatch {
     let algorithm = !record.forms().is_comparable(&forms(claim));
     let mut fields = Vec::new();
     if claim.name_fields && !algorithm {
-        for asked in claim.fields.as_slice() {
+        for asked in claim.fields.as_slice().iter().filter(|it| it.name != Fields::WITHOUT_NULLS) {
             let kept = record.fields.as_slice().iter().find(|kept| kept.name == asked.name);
             if kept.is_some_and(|kept| kept.digest != asked.digest) {
                 fields.push(asked.name.clone());

@@ -14,7 +14,7 @@ import pathlib
 import types
 import uuid
 from collections import ChainMap, UserDict, UserList, deque
-from collections.abc import KeysView, ValuesView
+from collections.abc import Collection, KeysView, ValuesView
 from decimal import Decimal
 from fractions import Fraction
 from typing import Any, Final
@@ -52,6 +52,17 @@ def is_scalar(value: object) -> bool:
 def is_pydantic(value: object, *names: str) -> bool:
     """Whether the value is an instance of one of these classes of pydantic, which need not be installed."""
     return any(kind.__name__ in names and kind.__module__.startswith("pydantic") for kind in type(value).__mro__)
+
+
+def is_of_stripe(value: object) -> bool:
+    """Whether it is an object of Stripe's client. Before version 15 of that, each is a dict."""
+    return any(kind.__name__ == "StripeObject" and kind.__module__.startswith("stripe.") for kind in type(value).__mro__)
+
+
+def own_dict(value: Any) -> dict[Any, Any] | None:
+    """What `to_dict()` returns, as the results of providers' clients have it; None for other values."""
+    members = value.to_dict() if callable(getattr(type(value), "to_dict", None)) else None
+    return members if isinstance(members, dict) else None
 
 
 def scalar_form(value: Any) -> Any:
@@ -113,6 +124,12 @@ def record_fields(value: Any, *, with_private: bool = False) -> dict[str, Any] |
     return dict(vars(value)) if type(value) is types.SimpleNamespace else None
 
 
+def declared_names(value: Any) -> Collection[str]:
+    """The fields that every instance of a dataclass or a pydantic model has."""
+    kind = type(value)
+    return getattr(kind, "__dataclass_fields__", None) or getattr(kind, "model_fields", None) or getattr(kind, "__fields__", ())
+
+
 def result_json(value: object) -> bytes:
     """The JSON text of a result or a checkpoint."""
     try:
@@ -144,6 +161,7 @@ def result_form(value: Any) -> Any:
     if is_pydantic(value, "BaseModel"):  # As the model writes itself: it can read that, and its excluded fields stay out.
         return result_form(dumped(value))
     fields = record_fields(value)
+    fields = own_dict(value) if fields is None else fields
     return scalar_form(value) if fields is None else result_form(fields)
 
 

@@ -5,6 +5,7 @@ Stored data never names a class to import. A result without tags, as from an ope
 import contextlib
 import dataclasses
 import enum
+import importlib
 import json
 import types
 import typing
@@ -16,7 +17,7 @@ from typing import Any, Final
 
 from ._forms import result_form
 from ._hints import class_of, field_hints, options_of
-from ._tags import AS_JSON, JSON_KEY, MAPPING_TYPES, SCALARS, SEQUENCE_TYPES, Tag
+from ._tags import AS_JSON, JSON_KEY, MAPPING_TYPES, OF_STRIPE, SCALARS, SEQUENCE_TYPES, Tag
 
 _BUILT_IN: Final[dict[str, Any]] = {kind.__name__: kind for kind in (*SCALARS, *SEQUENCE_TYPES, *MAPPING_TYPES)}
 
@@ -31,6 +32,8 @@ def rebuild(form: Any, tag: Tag, hint: Any) -> Any:
     name = tag[0]
     if name == JSON_KEY:
         return json.loads(form)
+    if tag == OF_STRIPE:  # Without an API key: that is no part of its form.
+        return importlib.import_module("stripe").convert_to_stripe_object(form)
     if name == "class":
         found = next((it for option in options_of(hint) for it in _with_subclasses(option) if _is_named(it, tag[1])), None)
         return rebuild(form, tag[2], hint) if found is None else _instance(form, tag[2], found)

@@ -113,7 +113,9 @@ class Resolver:
         form = success_form(doubt.operation, value, self.encode) if outcome == "success" else form_of(doubt.operation, value)
         if form is NO_FORM and hasattr(value, "status_code"):
             raise TypeError("the lookup returned the response of an HTTP library: return a result, or a hapax.Response")
-        tag = typed_result(value, form, Any)[1] if outcome == "success" and not self.encode and form is not NO_FORM else None
+        if form is NO_FORM:
+            raise TypeError("the lookup's result cannot be stored, and no caller would get it: convert it, or give `encode`")
+        tag = typed_result(value, form, Any)[1] if outcome == "success" and not self.encode else None
         headers = headers_of(self.request_types, [layer for layer in layers if layer in ITERATORS], tag)
         return partial(self._complete, doubt, outcome, form, headers)
 

@@ -10,7 +10,7 @@ import enum
 import hashlib
 import json
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any, Final, cast
@@ -21,6 +21,8 @@ from ._forms import (
     SEQUENCES,
     SETS,
     BadValueError,
+    declared_names,
+    is_of_stripe,
     is_pydantic,
     is_scalar,
     member_name,
@@ -114,7 +116,9 @@ def _form(value: Any, at: str, notes: list[_Note]) -> Any:
         return _tagged("$secret", hashlib.sha256(secret.encode()).hexdigest(), at, notes)
     if (fields := record_fields(value, with_private=True)) is not None:
         notes.extend((at, note) for note in _class_notes(value))
-        return _form(fields, at, notes)
+        return _mapping_form(list(fields.items()), at, notes, declared_names(value))
+    if is_of_stripe(value):  # Any other `to_dict` may leave out what tells two requests apart.
+        return _form({name: item for name, item in value.to_dict().items() if name != "pending_webhooks"}, at, notes)
     return scalar_form(value)
 
 
@@ -125,7 +129,8 @@ def _bare(member: Any) -> Any:
     return int.__int__(member) if isinstance(member, int) else float.__float__(member)
 
 
-def _mapping_form(pairs: list[tuple[Any, Any]], at: str, notes: list[_Note]) -> Any:
+def _mapping_form(pairs: list[tuple[Any, Any]], at: str, notes: list[_Note], declared: Collection[str] = ()) -> Any:
+    """The node takes a null for an absent member, unless it is noted. Only a `declared` field is not."""
     names = [name for key, _ in pairs if (name := member_name(key)) is not None]
     if len(set(names)) < len(pairs):
         return _tagged("$map", _unordered(pairs, f"{at}/$map", notes), at, notes)
@@ -135,6 +140,8 @@ def _mapping_form(pairs: list[tuple[Any, Any]], at: str, notes: list[_Note]) -> 
         if type(key) is not str or _AMBIGUOUS_NAME.fullmatch(name):
             notes.append((here, f"key {type(key).__name__}"))
         members[name] = _form(item, here, notes)
+        if members[name] is None and (item is not None or name not in declared):
+            notes.append((here, f"{_FINER}null"))
     return members
 
 

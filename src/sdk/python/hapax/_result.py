@@ -73,5 +73,5 @@ def _converted(operation: str, convert: Callable[[Any], Any], value: object) -> 
     try:
         return convert(value)
     except Exception as error:
-        _log.error("the result of %s is not kept, and retries get none: %s", operation, message(error))
+        _log.error("the result of %s cannot be stored: %s. Convert it with the option `encode`", operation, message(error))
         return NO_FORM

@@ -33,4 +33,4 @@ def context(directory: str | None) -> ssl.SSLContext:
 
 def headers(directory: str | None) -> dict[str, str]:
     token = Path(directory, "token") if directory else None
-    return {"Authorization": f"Bearer {token.read_text().strip()}"} if token and token.exists() else {}
+    return {"Authorization": f"Bearer {token.read_text('utf-8-sig').strip()}"} if token and token.exists() else {}

@@ -6,6 +6,7 @@ A tag is None for plain JSON, or a list that begins with the name of a type:
     [SEQUENCE, [TAG, ...]]                   with the tags of its items, or none if all are plain
     [MAPPING, {NAME: TAG}, {NAME: TAG}]      with those of its values, and of its keys
     ["class", NAME, TAG]                     an application's class, and the tag of its content
+    ["stripe"]                               an object of Stripe's client
     ["json"]                                 for a whole result: every caller gets the JSON form"""
 
 import base64
@@ -23,10 +24,24 @@ from decimal import Decimal
 from fractions import Fraction
 from typing import Any, Final
 
-from ._forms import BYTES, MAPPINGS, SEQUENCES, SETS, dumped, is_pydantic, member_name, record_fields, result_form, sort_key
+from ._forms import (
+    BYTES,
+    MAPPINGS,
+    SEQUENCES,
+    SETS,
+    dumped,
+    is_of_stripe,
+    is_pydantic,
+    member_name,
+    own_dict,
+    record_fields,
+    result_form,
+    sort_key,
+)
 
 Tag = list[Any] | None
 AS_JSON: Final = ["json"]
+OF_STRIPE: Final = ["stripe"]
 
 
 def _duration(text: str) -> datetime.timedelta:
@@ -58,6 +73,8 @@ def tag_of(value: Any) -> Tag:
         return None
     if isinstance(value, enum.Enum):
         return _of_class(value, tag_of(value.value))
+    if is_of_stripe(value):
+        return OF_STRIPE
     if isinstance(value, MAPPINGS):
         return _of_mapping(value, _name(value, MAPPING_TYPES) or "dict")
     if isinstance(value, (*SEQUENCES, *SETS)):
@@ -68,6 +85,8 @@ def tag_of(value: Any) -> Tag:
     if (fields := record_fields(value)) is not None:
         is_namespace = type(value) is types.SimpleNamespace
         return _of_mapping(fields, "SimpleNamespace") if is_namespace else _of_class(value, _of_mapping(fields, "dict"))
+    if (members := own_dict(value)) is not None:
+        return _of_mapping(members, "dict")
 
     if isinstance(value, datetime.datetime) and (zone := getattr(value.tzinfo, "key", None)):
         return ["datetime", zone]

@@ -54,6 +54,7 @@ type search struct {
 	skips       func(tagged reflect.Value) bool
 	onType      func(pointer string, v reflect.Value) // gets the named types that no other named type declares
 	namesFields bool                                  // onType also gets the fields of structs without a name
+	zeroFields  map[string]bool                       // if not nil, gets the pointers of zero fields that are always written
 
 	tagged map[string]json.RawMessage
 	depth  int
@@ -126,7 +127,11 @@ func (s *search) visitFields(pointer string, v reflect.Value) {
 			if embeddedStruct(field) == nil || tagName(field) != "" {
 				own += "/" + pointerEscapes.Replace(cmp.Or(tagName(field), field.Name))
 			}
-			isOmitted := strings.Contains(field.Tag.Get("json"), ",omit") && v.Field(i).IsZero()
+			mayBeOmitted, isZero := strings.Contains(field.Tag.Get("json"), ",omit"), v.Field(i).IsZero()
+			isOmitted := mayBeOmitted && isZero
+			if s.zeroFields != nil && isZero && !mayBeOmitted && own != pointer {
+				s.zeroFields[own] = true
+			}
 			if s.namesFields && t.Name() == "" && field.Type.Kind() != reflect.Interface && !isOmitted {
 				s.noteType(own, v.Field(i))
 			}

@@ -81,7 +81,7 @@ func (d securityDir) authorize(header http.Header) error {
 		return nil
 	}
 	data, err := os.ReadFile(d.path("token"))
-	token := strings.TrimSpace(string(data))
+	token := strings.TrimSpace(strings.TrimPrefix(string(data), "\uFEFF"))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil

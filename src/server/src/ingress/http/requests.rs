@@ -6,8 +6,8 @@
 use super::encoding::Encoding;
 use super::revision_number::RevisionNumber;
 use super::shared_fields::{
-    ClaimTerms, Class, MetadataBody, OmittedBody, Pointers, VerdictBody, WhatIsLeft, address, fingerprint,
-    nonce, outcome, queued_at, token, with_types,
+    ClaimTerms, Class, MetadataBody, OmittedBody, Pointers, VerdictBody, WhatIsLeft, address,
+    digest_without_nulls, fingerprint, nonce, outcome, queued_at, token, with_types,
 };
 use super::strict_json::{Given, Member, Members, invalid, word};
 use crate::text::values;
@@ -15,7 +15,9 @@ use hapax_client::first_sent;
 use hapax_core::request::{
     CompleteAsk, CorrectAsk, ForgetAsk, GetAsk, GiveUpAsk, ReleaseAsk, RenewAsk, ResolveAsk,
 };
-use hapax_core::{Address, Ask, LogTime, Nonce, Reason, Refusal, Request, Revision, limits, seen_doubt};
+use hapax_core::{
+    Address, Ask, Fields, LogTime, Nonce, Reason, Refusal, Request, Revision, limits, seen_doubt,
+};
 use serde_json::value::RawValue;
 #[cfg(test)]
 use utoipa::ToSchema;
@@ -75,7 +77,8 @@ bodies! {
         #[cfg_attr(test, schema(pattern = "^((sha256|json|opaque):)?[0-9a-fA-F]{64}$"))]
         fingerprint: Option<String>,
         /// A language, a colon, and the SHA-256 in hex of the request's type names and hidden fields. It is compared only with one of
-        /// the same language.
+        /// the same language. Where both are equal, a member that is null equals an absent one, so it must also cover the places of all
+        /// nulls that are no field of a type.
         #[cfg_attr(test, schema(pattern = "^[a-z]{1,16}:[0-9a-fA-F]{64}$"))]
         types: Option<String>,
         /// A UUID of version 4 or 7, random for each call but the same for all its retries. Without it, a grant whose
@@ -346,6 +349,8 @@ impl Claim {
     fn ask(self, draw: &dyn Fn() -> Nonce, now_ms: u64) -> Result<Asked, Refusal> {
         let address = self.address()?;
         let first_sent_ms = self.first_sent_ms(address.key(), now_ms)?;
+        let typed = self.request.as_deref().filter(|_| self.types.is_some());
+        let without_nulls = typed.and_then(|request| digest_without_nulls(request, self.fields.as_ref()));
         let print = fingerprint(self.request.as_deref(), self.fields, self.fingerprint)?;
         let mark = self.mark.unwrap_or_default();
         for (name, is_given) in
@@ -363,7 +368,8 @@ impl Claim {
         ask.resumable = self.mark.is_some();
         ask.dated = self.queued_at_ms.map(queued_at).transpose()?;
         if let Some(text) = &self.types {
-            ask.fields = with_types(ask.fields, text)?;
+            ask.fields =
+                without_nulls.into_iter().fold(with_types(ask.fields, text)?, Fields::with_nulls_left_out);
         }
         Ok(Asked { wait_ms: ask.wait_ms, ..at_once(Ask::Claim(ask), self.not_after_ms) })
     }

@@ -255,12 +255,19 @@ pub(super) fn fingerprint(
             Ok(Some(fingerprint.into()))
         }
         (Some(request), None, None) => Print::json(request.get().as_bytes()).map(Some).map_err(named),
-        (Some(request), Some(Pointers(chosen)), None) => {
-            let chosen: Vec<(&str, &str)> =
-                chosen.iter().map(|(name, pointer)| (name.as_str(), pointer.as_str())).collect();
-            Print::json_fields(request.get().as_bytes(), &chosen).map(Some).map_err(named)
+        (Some(request), Some(chosen), None) => {
+            Print::json_fields(request.get().as_bytes(), &pairs(&chosen)).map(Some).map_err(named)
         }
     }
+}
+
+fn pairs(Pointers(chosen): &Pointers) -> Vec<(&str, &str)> {
+    chosen.iter().map(|(name, pointer)| (name.as_str(), pointer.as_str())).collect()
+}
+
+/// The digest of a request, or of its chosen fields, without the members that are null.
+pub(super) fn digest_without_nulls(request: &RawValue, fields: Option<&Pointers>) -> Option<[u8; 32]> {
+    Print::digest_without_nulls(request.get().as_bytes(), fields.map(pairs).as_deref())
 }
 
 /// The fields with the digest of the request's types, which is given as `LANGUAGE:HEX`.

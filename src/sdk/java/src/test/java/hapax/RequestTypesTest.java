@@ -8,14 +8,21 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import hapax.harness.Environment;
 import hapax.internal.RequestTypes;
 import hapax.internal.Text;
+import java.net.URL;
+import java.net.URLClassLoader;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
+import java.util.spi.ToolProvider;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 /** Requests that have the same JSON, and requests that compare nothing. */
 class RequestTypesTest {
@@ -65,6 +72,28 @@ class RequestTypesTest {
         assertEquals(List.of(false, true), List.of(isReplayed(once(key, first)), isReplayed(once(key, first))));
         String message = assertThrows(MismatchException.class, () -> isReplayed(once(key, second))).getMessage();
         assertTrue(message.contains("another class or enum"), message);
+    }
+
+    /** An instance of the record {@code Order}, as a deployment with these components has it. */
+    private static Object deployed(Path directory, String components, Object... values) throws Exception {
+        Path source = Files.writeString(directory.resolve("Order.java"), "public record Order(" + components + ") {}");
+        assertEquals(0, ToolProvider.findFirst("javac").orElseThrow().run(System.out, System.err, source.toString()));
+        try (var loader = new URLClassLoader(new URL[] {directory.toUri().toURL()})) {
+            return loader.loadClass("Order").getConstructors()[0].newInstance(values);
+        }
+    }
+
+    @Test
+    void aNewFieldThatIsNullIsNoMismatchAndANullInAMapIs(@TempDir Path directory) throws Exception {
+        Object before = deployed(directory, "int amount", 5);
+        Object after = deployed(directory, "int amount, String coupon", 5, null);
+        for (List<Object> calls : List.of(List.of(before, after), List.of(after, before))) {
+            String key = UUID.randomUUID().toString();
+            assertEquals(List.of(false, true), calls.stream().map(it -> isReplayed(once(key, it))).toList());
+        }
+
+        isReplayed(once("patch", new Order(Map.of(), null)));
+        assertThrows(MismatchException.class, () -> isReplayed(once("patch", new Order(Collections.singletonMap("a", null), null))));
     }
 
     @Test

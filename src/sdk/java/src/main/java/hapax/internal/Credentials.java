@@ -35,7 +35,7 @@ record Credentials(String authority, String certificate, String key, String toke
 
     private static String file(Path directory, String name) throws IOException {
         Path path = directory.resolve(name);
-        return Files.exists(path) ? Files.readString(path).strip() : "";
+        return Files.exists(path) ? Files.readString(path).replace("\uFEFF", "").strip() : "";
     }
 
     /** Trusts only the directory's authority. */

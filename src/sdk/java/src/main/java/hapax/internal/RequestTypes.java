@@ -7,11 +7,13 @@ import java.lang.reflect.Modifier;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -35,6 +37,12 @@ public final class RequestTypes {
 
     private final List<Fact> facts = new ArrayList<>();
 
+    /** The pointers of fields that are null. A node takes those for absent ones. */
+    private final Set<String> nullFields = new HashSet<>();
+
+    /** All other members that are null, such as those of a map. */
+    private final List<Fact> meantNulls = new ArrayList<>();
+
     /** The members that the objects of the application's classes have, by pointer. A variant of a type has none here. */
     private final Map<String, Set<String>> members = new HashMap<>();
 
@@ -45,14 +53,30 @@ public final class RequestTypes {
         } else if (request != null && !Encoder.isOfPlatform(request.getClass()) && !isPlain(request)) {
             facts.add(new Fact("", request.getClass().getName())); // The application's codec decides about the parts.
         }
+        if (!facts.isEmpty()) {
+            findNulls(sent, "");
+        }
     }
 
     /** The member {@code types} of a claim that compares these parts. The empty pointer is the whole request. */
     public Optional<String> digest(Collection<String> pointers) {
-        List<String> lines = facts.stream()
-                .filter(fact -> pointers.stream().anyMatch(it -> isWithin(fact.pointer, it) || isWithin(it, fact.pointer)))
+        Predicate<Fact> counts = fact -> pointers.stream().anyMatch(it -> isWithin(fact.pointer, it) || isWithin(it, fact.pointer));
+        if (facts.stream().noneMatch(counts)) {
+            return Optional.empty();
+        }
+        List<String> lines = Stream.concat(facts.stream(), meantNulls.stream()).filter(counts)
                 .map(fact -> Json.write(List.of(fact.pointer, fact.text))).sorted().toList();
-        return lines.isEmpty() ? Optional.empty() : Optional.of("java:" + Text.sha256(String.join("\n", lines).getBytes(UTF_8)));
+        return Optional.of("java:" + Text.sha256(String.join("\n", lines).getBytes(UTF_8)));
+    }
+
+    private void findNulls(Object json, String pointer) {
+        if (json instanceof List<?> items) {
+            IntStream.range(0, items.size()).forEach(i -> findNulls(items.get(i), pointer + "/" + i));
+        } else if (json instanceof Map<?, ?> object) {
+            object.forEach((name, value) -> findNulls(value, below(pointer, name.toString())));
+        } else if (json == null && !nullFields.contains(pointer)) {
+            meantNulls.add(new Fact(pointer, "null"));
+        }
     }
 
     /** Whether the pointer names a field that a class of the request lacks. */
@@ -114,7 +138,13 @@ public final class RequestTypes {
     private void visitObject(Object value, String pointer) {
         facts.add(new Fact(pointer, value.getClass().getName()));
         List<Field> fields = ownFields(value.getClass());
-        fields.forEach(field -> visit(Encoder.read(field, value), below(pointer, field.getName())));
+        for (Field field : fields) {
+            Object content = Encoder.read(field, value);
+            if (content == null || Optional.empty().equals(content)) {
+                nullFields.add(below(pointer, field.getName()));
+            }
+            visit(content, below(pointer, field.getName()));
+        }
         if (!Encoder.isTagged(value.getClass())) {
             members.put(pointer, fields.stream().map(field -> below(pointer, field.getName())).collect(Collectors.toSet()));
         }

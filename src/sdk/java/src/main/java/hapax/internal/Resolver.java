@@ -119,7 +119,9 @@ public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long reten
         }
         Check.that(route == null, "a filter can replay only an Answer: return one with a 4xx status to reject");
         Type declared = type != null && outcome.equals("success") ? type : Types.widest(value);
-        return new Decision(Verdict.COMPLETED, "resolve", Result.encode(core, address, outcome, value, declared, retentionMs));
+        Result result = Result.encode(core, address, outcome, value, declared, retentionMs);
+        Check.that(result.bytes() != null, "its result cannot be stored, and no caller would get it: convert it, or set a codec");
+        return new Decision(Verdict.COMPLETED, "resolve", result);
     }
 
     /** A doubt whose time has moved on during the lookup stands for a run that the lookup may not have seen. */

@@ -95,7 +95,7 @@ class ClusterTest {
     @Test
     void aTokenIsSentAsABearer(@TempDir Path directory) throws Exception {
         Files.copy(user.resolve("ca.crt"), directory.resolve("ca.crt"));
-        Files.writeString(directory.resolve("token"), "made-up\n");
+        Files.writeString(directory.resolve("token"), "\uFEFFmade-up\r\n");
         var server = HttpsServer.create(new InetSocketAddress("127.0.0.1", 0), 0);
         server.setHttpsConfigurator(new HttpsConfigurator(Credentials.read(user.resolveSibling("node-1")).context()));
         server.createContext("/", exchange -> {
