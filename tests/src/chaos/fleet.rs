@@ -26,6 +26,8 @@ pub struct Fleet {
     pub disks: Vec<tokio::sync::Mutex<()>>,
     /// Held while a node is away until the others have done something: two such nodes would wait for each other.
     pub away: tokio::sync::Mutex<()>,
+    /// Held by what may not meet a fault of the network.
+    pub links: tokio::sync::RwLock<()>,
     /// Held by what may not meet a wrong clock.
     pub clocks: tokio::sync::RwLock<()>,
     /// The node whose data is on a file system of its own.
@@ -78,6 +80,7 @@ impl Fleet {
             seats: seats(),
             disks: seats(),
             away: tokio::sync::Mutex::default(),
+            links: tokio::sync::RwLock::new(()),
             clocks: tokio::sync::RwLock::new(()),
             small_disk,
             spreads_leaders,

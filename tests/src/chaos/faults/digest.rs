@@ -18,8 +18,9 @@ const DIFFERS: &str = "its digest differs from that of its peers";
 const REPLACED: &str = "their digest differed from that of the other replicas";
 
 impl Field {
-    /// No node is taken away before a replica has stopped: without a word of the third, two that differ would both stop.
+    /// No node is taken away or cut off before a replica has stopped: without a word of the third, two that differ would both stop.
     pub(super) async fn digest_differs(&self, rng: &mut Rng) -> Result<String> {
+        let links = self.fleet.links.write().await;
         let mut seats = Vec::new();
         for seat in &self.fleet.seats {
             seats.push(seat.lock().await);
@@ -54,7 +55,7 @@ impl Field {
             ));
         };
         let _seat = seats.swap_remove(node);
-        drop(seats);
+        drop((seats, links));
         let from = self.fleet.log(node).len();
         let killed = self.fleet.kill(node)?;
         self.back(node).await?;

@@ -61,6 +61,8 @@ impl Field {
     pub async fn perform(&self, kind: Kind, seed: u64) -> Result<String> {
         let mut rng = Rng::new(seed);
         let rng = &mut rng;
+        let _links =
+            if kind.mix() == super::kind::Mix::Network { Some(self.fleet.links.read().await) } else { None };
         match kind {
             Kind::KillOne => self.kill_one(rng).await,
             Kind::KillLeader => self.kill_leader(rng).await,
