@@ -46,11 +46,11 @@ async fn any_other_dump_is_named_with_its_remedy_and_nothing_is_imported() -> Re
     let (plain, named) = ("--key key --state success", "--key key --state success --columns key,value");
     let indented = serde_json::to_string_pretty(&SCAN.parse::<Value>()?)?;
     let texts = [
-        (SCAN, OF_ITEMS, "jq -c '{Item: .Items[]}'"),
-        (&indented, OF_ITEMS, "jq -c '{Item: .Items[]}'"),
+        (SCAN, OF_ITEMS, "else {Item: .Items[]} end"),
+        (&indented, OF_ITEMS, "else {Item: .Items[]} end"),
         ("{\n  \"key\": \"k\"\n}", plain, "jq -c ."),
         (PG_DUMP, plain, "pg_dump"),
-        (PG_DUMP, named, r"sed '1,/^COPY /d; /^\\\./,$d'"),
+        (PG_DUMP, named, r"sed '1,/^COPY TABLE /d; /^\\\./,$d'"),
         ("--;\n-- PostgreSQL database dump;\n--;", named, "pg_dump"),
         ("/*M!999999\\- sandbox */\n-- MariaDB dump 10.19", plain, "mysqldump"),
         ("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;", plain, "sqlite3 -header -csv"),
@@ -59,6 +59,12 @@ async fn any_other_dump_is_named_with_its_remedy_and_nothing_is_imported() -> Re
         (r#""\xc3\xbc","1""#, &format!("{named} --format mysql-quoted"), "--format redis"),
         ("key\nb'idem:a1'", plain, "--as-written key"),
         ("key,value\nk,b'paid'", &format!("{plain} --result value"), "--as-written value"),
+        ("key\nschl├╝ssel", plain, "PowerShell"),
+        (
+            "key,value\nk,\"{\"\"data\"\":1}\"",
+            &format!("{plain} --result /value/dta"),
+            "no line has the member /value/dta",
+        ),
         ("key,value\n,1\n,2", plain, "no row can be read"),
     ];
     let saved =

@@ -197,7 +197,7 @@ impl ImportArgs {
             encoding: self.encoding,
             separator: self.separator,
             header_line: self.header_line,
-            columns: self.columns.clone(),
+            columns: self.columns.iter().map(|name| name.trim().to_owned()).collect(),
             null: self.null.clone(),
             trim: self.trim,
         };

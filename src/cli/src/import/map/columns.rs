@@ -108,6 +108,11 @@ impl<'a> Value<'a> {
                 "is bytes as a program prints them: decode them before you write the file; --as-written {} takes it as it is",
                 self.column.name
             )))),
+            Spelling::Unstated if is_utf_8_read_as_dos(text) => Err(self.blame(ambiguous(format!(
+                "looks like UTF-8 that PowerShell's `>` has read in a code page: dump it again from cmd.exe; --as-written {} \
+                 takes it as it is",
+                self.column.name
+            )))),
             Spelling::Unstated => Ok(text.strip_prefix("\\x").and_then(hex)),
             Spelling::Hex => {
                 let digits = text.strip_prefix("\\x").or_else(|| text.strip_prefix("0x")).unwrap_or(text);
@@ -214,6 +219,12 @@ fn is_printed_bytes(text: &str) -> bool {
     let literal = text.strip_prefix("bytearray(").and_then(|it| it.strip_suffix(')')).unwrap_or(text);
     matches!(literal.as_bytes(), [b'b', b'\'', .., b'\''] | [b'b', b'"', .., b'"'])
         || ["<memory at 0x", "[B@", "System.Byte[]"].iter().any(|start| text.starts_with(start))
+}
+
+/// Whether a text is like `schl├╝ssel`, or has such a euro sign. A line that is drawn goes on with `─`.
+fn is_utf_8_read_as_dos(text: &str) -> bool {
+    let is_garbled = |rest: &str| rest.starts_with(|next: char| !next.is_ascii() && next != '─');
+    !text.is_ascii() && (text.split(['├', '┬', '┼', '╨', '╤']).skip(1).any(is_garbled) || text.contains("é¼"))
 }
 
 /// Whether a text is like `schlÃ¼ssel`.

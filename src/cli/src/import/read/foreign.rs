@@ -4,6 +4,7 @@ use super::Column;
 use super::json::members;
 use super::lines::Lines;
 use anyhow::bail;
+use encoding_rs::{Encoding, UTF_8};
 use std::io::Read;
 
 /// How many lines at the top can show what a text is.
@@ -30,8 +31,8 @@ const REDIS: &str = "a file of the Redis server: start `redis-server` on a copy,
 const SCRIPTS: [(&str, &str); 5] = [
     (
         "-- PostgreSQL database dump",
-        "a script of pg_dump. For one table, pipe `sed '1,/^COPY /d; /^\\\\\\./,$d' FILE` into `hapax import - --format postgres`, \
-         with the names of its COPY line as --columns; or export the table with \\copy",
+        "a script of pg_dump: export the table with \\copy. If the script has a line `COPY TABLE (…)`, you can pipe \
+         `sed '1,/^COPY TABLE /d; /^\\\\\\./,$d' FILE` into `hapax import - --format postgres`, with that line's names as --columns",
     ),
     ("-- MySQL dump", MYSQL),
     ("-- MariaDB dump", MYSQL),
@@ -55,7 +56,11 @@ pub(super) fn refuse_binary(content: impl Read) -> anyhow::Result<()> {
 }
 
 /// Fails for a script, and for JSON that is not one object on each line.
-pub(super) fn refuse_text(mut lines: Lines, columns: &[Column]) -> anyhow::Result<()> {
+pub(super) fn refuse_text(
+    mut lines: Lines,
+    encoding: &'static Encoding,
+    columns: &[Column],
+) -> anyhow::Result<()> {
     let (mut top, mut line) = (Vec::new(), Vec::new());
     while top.len() < TOP_LINES_MAX && lines.append_to(&mut line)?.is_some() {
         // A spreadsheet quotes a line with a comma, and pads the others.
@@ -69,14 +74,17 @@ pub(super) fn refuse_text(mut lines: Lines, columns: &[Column]) -> anyhow::Resul
         |start: &str| top.iter().take(comments + 1).any(|it| it.trim_start_matches('"').starts_with(start));
     let script = SCRIPTS.iter().find(|(start, _)| begins(start)).map(|(_, what)| *what);
     match script.or_else(|| document(&top, columns)) {
+        Some(what) if encoding != UTF_8 => {
+            bail!("it is {what}. First convert it with `iconv -f {} -t UTF-8`", encoding.name())
+        }
         Some(what) => bail!("it is {what}"),
         None => Ok(()),
     }
 }
 
 fn document(top: &[String], columns: &[Column]) -> Option<&'static str> {
-    const SCAN: &str =
-        "the output of `aws dynamodb scan` or `query`: convert it with `jq -c '{Item: .Items[]}' FILE`";
+    const SCAN: &str = "the output of `aws dynamodb scan` or `query`: convert it with \
+        `jq -c 'if .LastEvaluatedKey or .NextToken then error(\"pages are missing\") else {Item: .Items[]} end' FILE`";
 
     let first = top.first()?;
     let has_items = |(name, value): &(String, &serde_json::value::RawValue)| {

@@ -9,7 +9,7 @@ use crate::import::fault::quoted;
 use anyhow::bail;
 
 const SEPARATORS: [u8; 4] = *b",;\t|";
-const ESCAPED_QUOTES: &str = ": its quotes have backslashes. Give --format redis for redis-cli --csv, or --format mysql-quoted for INTO OUTFILE";
+const ESCAPED_QUOTES: &str = ": its quotes have backslashes. Give --format redis for redis-cli --csv with one row on each line, or --format mysql-quoted for INTO OUTFILE";
 /// How many rows may stand above the header.
 const TITLE_ROWS_MAX: usize = 100;
 /// How many rows decide the separator of a file without a header.

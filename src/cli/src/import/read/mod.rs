@@ -130,7 +130,7 @@ impl Input {
     pub(crate) fn new(source: Source, options: FileOptions, columns: Vec<Column>) -> anyhow::Result<Self> {
         foreign::refuse_binary(source.pass())?;
         let charset = Charset::of(&source, options.encoding)?;
-        foreign::refuse_text(charset.lines(&source), &columns)?;
+        foreign::refuse_text(charset.lines(&source), charset.encoding, &columns)?;
         let is_json = match (first_line(charset.lines(&source))?.trim_ascii(), options.format) {
             (_, Some(format)) => matches!(format, Format::Jsonl | Format::EscapedJsonl),
             (line, None) => line.starts_with(b"{") && options.columns.is_empty(),
@@ -158,7 +158,8 @@ impl Input {
             }
             None => Reader::Json(lines, JsonRival::default()),
         };
-        Rows { input: self, reader, seen: vec![self.header.is_some(); columns.len()] }
+        let is_in_header = |column: &Column| self.header.is_some() && !column.name.starts_with('/');
+        Rows { input: self, reader, seen: columns.iter().map(is_in_header).collect() }
     }
 
     /// How the file is read, such as `UTF-8, semicolons, header in line 3`.
@@ -235,7 +236,7 @@ impl Rows<'_> {
     /// The next row. An error is one of the file: no further row can be trusted.
     pub(crate) fn next(&mut self) -> anyhow::Result<Option<Row>> {
         let (lines, rival) = match &mut self.reader {
-            Reader::Table(table) => return table.next(),
+            Reader::Table(table) => return table.next(&mut self.seen),
             Reader::Json(lines, rival) => (lines, rival),
         };
         let mut text = Vec::new();
@@ -263,7 +264,7 @@ impl Rows<'_> {
         rival.finish().map(|()| None)
     }
 
-    /// A column that no row has had so far. In JSON Lines that is the only sign of a mistyped name.
+    /// A column that no row has had so far. In JSON that is the only sign of a mistyped name.
     pub(crate) fn unseen_column(&self, except: &std::ops::Range<usize>) -> Option<&str> {
         let at = (0..self.seen.len()).find(|at| !self.seen[*at] && !except.contains(at))?;
         Some(&self.input.columns[at].name)

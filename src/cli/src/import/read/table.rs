@@ -21,7 +21,7 @@ pub(super) struct Table<'a> {
 }
 
 impl Table<'_> {
-    pub(super) fn next(&mut self) -> anyhow::Result<Option<Row>> {
+    pub(super) fn next(&mut self, seen: &mut [bool]) -> anyhow::Result<Option<Row>> {
         while let Some(row) = self.splitter.next()? {
             let line = row.line;
             if self.header.line.is_some_and(|header| line <= header) {
@@ -44,7 +44,7 @@ impl Table<'_> {
             return Ok(Some(Row {
                 line,
                 text: row.text,
-                cells: row.fault.map_or_else(|| self.cells(), Err),
+                cells: row.fault.map_or_else(|| self.cells(seen), Err),
             }));
         }
         self.rivals.as_mut().map_or(Ok(()), TableRivals::finish).map(|()| None)
@@ -95,7 +95,8 @@ impl Table<'_> {
             && names.iter().filter(|name| !name.trim().is_empty() && has(name)).count() > 1
     }
 
-    fn cells(&self) -> Result<Cells, Fault> {
+    /// Notes in `seen` which columns the row has.
+    fn cells(&self, seen: &mut [bool]) -> Result<Cells, Fault> {
         let (width, named) = (self.splitter.width(), self.header.named_width());
         if width < named || width > self.header.names.len() {
             return Err(bad(format!(
@@ -103,20 +104,23 @@ impl Table<'_> {
                  needs the quotes of CSV"
             )));
         }
-        let cell = |(column, at): (&Column, &usize)| {
+        let cell = |((column, at), seen): ((&Column, &usize), &mut bool)| {
             let field = self.splitter.field(*at);
-            let pointer = json::first_step(&column.name)
-                .filter(|_| loose(&self.header.names[*at]) != loose(&column.name));
+            let pointer = json::first_step(&column.name).filter(|(_, rest)| {
+                !rest.is_empty() && loose(&self.header.names[*at]) != loose(&column.name)
+            });
+            *seen |= pointer.is_none();
             let cell = self.cell(column, field).and_then(|cell| match (cell, pointer) {
-                (Some(cell), Some((_, rest))) if !rest.is_empty() => {
+                (Some(cell), Some((_, rest))) => {
                     let raw = json::within(&cell.text, rest).map_err(bad)?;
+                    *seen |= raw.is_some();
                     raw.map_or(Ok(None), |raw| json::cell(&raw, column, self.options).map_err(bad))
                 }
                 (cell, _) => Ok(cell),
             });
             cell.map_err(|it| it.of(&column.name, &String::from_utf8_lossy(field.bytes)))
         };
-        self.columns.iter().zip(&self.header.positions).map(cell).collect()
+        self.columns.iter().zip(&self.header.positions).zip(seen).map(cell).collect()
     }
 
     fn cell(&self, column: &Column, Field { bytes, is_quoted }: Field<'_>) -> Result<Option<Cell>, Fault> {
