@@ -88,9 +88,15 @@ func TestANewFieldThatIsNilIsNoMismatchAndAnyOtherNullIs(t *testing.T) {
 	}
 	patch := func(coupon string) any {
 		type order struct {
+			ID     int
 			Coupon json.RawMessage `json:",omitempty"`
 		}
-		return order{json.RawMessage(coupon)}
+		return order{1, json.RawMessage(coupon)}
+	}
+	type Email struct{ To *string }
+	type change struct {
+		ID int
+		*Email
 	}
 
 	c := testkit.Client(t, hapax.Config{})
@@ -102,6 +108,7 @@ func TestANewFieldThatIsNilIsNoMismatchAndAnyOtherNullIs(t *testing.T) {
 		"removed":  {after(1, nil), before(1), nil},
 		"set":      {before(1), after(1, new(int)), hapax.ErrMismatch},
 		"in a map": {before(map[string]any{}), before(map[string]any{"a": nil}), hapax.ErrMismatch},
+		"embedded": {change{1, nil}, change{1, &Email{}}, hapax.ErrMismatch},
 		"a patch":  {patch(""), patch("null"), hapax.ErrMismatch},
 	} {
 		t.Run(name, func(t *testing.T) {

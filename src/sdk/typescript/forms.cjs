@@ -43,6 +43,8 @@ class Forms {
   hasTags = false;
   /** The class and the place of each instance in a request. @type {string[][]} */
   instances = [];
+  /** The place of each member that is null. @type {string[][]} */
+  nulls = [];
   /** @type {(() => Promise<void>)[]} */ #reads = [];
   /** @type {Set<object>} */ #ancestors = new Set();
   /** @type {string[]} */ #path = [];
@@ -116,6 +118,7 @@ class Forms {
       hasMethods ||= isMethod;
       const form = isMethod ? undefined : this.of(value, name);
       if (form !== undefined) members.push([name, form]);
+      if (form === null || value?.rawJSON === "null") this.nulls.push([...this.#path, name]);
     }
     const isEmptied = members.length === 0 && hasMethods;
     if (isEmptied || this.hides(object, names.length === 0)) throw this.#noForm(describe(object));

@@ -59,7 +59,7 @@ async function requestMembers({ request, fields, fingerprint }) {
   if (hasFields && forms.hasTags) return { fingerprint, ...(await chosenMembers(request, fields)) };
 
   const hasChoice = hasFields && forms.instances.length > 0;
-  const named = hasChoice ? chosenTypes(request, chosenParts(request, fields)) : typesMembers(forms.instances);
+  const named = hasChoice ? chosenTypes(request, chosenParts(request, fields)) : typesMembers(forms.instances, forms.nulls);
   if (!forms.hasTags) return { request: new Raw(write(form, "plain")), fields, fingerprint, ...named };
   if (fingerprint !== undefined && fingerprint !== null) throw new TypeError("fingerprint must not be combined with a request");
   await forms.read();
@@ -92,10 +92,11 @@ function chosenParts(request, fields) {
   });
 }
 
-/** The classes of the chosen parts count, and that of the request. @param {unknown} request @param {{ forms: Forms }[]} parts @returns {Answer} */
+/** The classes of the chosen parts count, and that of the request. @param {unknown} request @param {ReturnType<typeof chosenParts>} parts @returns {Answer} */
 function chosenTypes(request, parts) {
   const className = classNameOf(request);
-  return typesMembers([...(className === undefined ? [] : [[className]]), ...parts.flatMap(({ forms }) => forms.instances)]);
+  const nulls = parts.flatMap(({ name, form, forms }) => (form === null ? [[name]] : forms.nulls));
+  return typesMembers([...(className === undefined ? [] : [[className]]), ...parts.flatMap(({ forms }) => forms.instances)], nulls);
 }
 
 /** @param {unknown} request @param {string} name @param {unknown} pointer @returns {unknown} */

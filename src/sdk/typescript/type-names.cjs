@@ -25,11 +25,12 @@ function classNameOf(value) {
 
 /**
  * The member `types` of a claim, if there is an instance.
- * @param {string[][]} instances For each, its class and its place. @returns {{ types?: string }}
+ * A node takes a null for an absent member unless the digest has it. Here `undefined` says that, so every null counts.
+ * @param {string[][]} instances For each, its class and its place. @param {string[][]} nulls @returns {{ types?: string }}
  */
-function typesMembers(instances) {
+function typesMembers(instances, nulls) {
   if (instances.length === 0) return {};
-  const lines = instances.map((instance) => JSON.stringify(instance)).sort();
+  const lines = [...instances, ...nulls.map((place) => [null, ...place])].map((line) => JSON.stringify(line)).sort();
   return { types: `typescript:${createHash("sha256").update(lines.join("\n")).digest("hex")}` };
 }
 

@@ -33,7 +33,8 @@ def rebuild(form: Any, tag: Tag, hint: Any) -> Any:
     if name == JSON_KEY:
         return json.loads(form)
     if tag == OF_STRIPE:  # Without an API key: that is no part of its form.
-        return importlib.import_module("stripe").convert_to_stripe_object(form)
+        version = {"api_mode": "V2"} if str(form.get("object")).startswith("v2.") else {}
+        return importlib.import_module("stripe").convert_to_stripe_object(form, **version)
     if name == "class":
         found = next((it for option in options_of(hint) for it in _with_subclasses(option) if _is_named(it, tag[1])), None)
         return rebuild(form, tag[2], hint) if found is None else _instance(form, tag[2], found)

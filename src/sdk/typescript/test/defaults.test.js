@@ -98,6 +98,20 @@ test("classes do not part a request from its retry", async () => {
   }
 });
 
+test("a null differs from an absent member, also beside an instance", async () => {
+  for (const fields of [undefined, { entry: "/entry", email: "/email" }]) {
+    const key = randomUUID();
+    await client.execute(OPERATION, key, { entry: new Credit(5), email: null }, () => 1, { fields });
+    await assert.rejects(client.execute(OPERATION, key, { entry: new Credit(5) }, never, { fields }), { reply: "mismatch" });
+  }
+});
+
+test("a lookup's result without a form leaves the doubt", async () => {
+  const [key, recover] = [randomUUID(), () => ({ toJSON: () => assert.fail("no form") })];
+  await assert.rejects(client.execute(OPERATION, key, 1, () => Promise.reject(new Error("timeout"))), /timeout/);
+  await assert.rejects(client.execute(OPERATION, key, 1, never, { recover, recover_after_ms: 0 }), { reply: "in_doubt" });
+});
+
 test("a node that lacks a member must be upgraded first", async (t) => {
   const { url } = await startProxy(t, (request) => (request.body.types ? problem(400, "invalid", { field: "types" }) : forward(request)));
   const execute = (request, work) => new Client({ nodes: url }).execute(OPERATION, randomUUID(), request, work);

@@ -17,6 +17,8 @@ export class Forms {
     hasTags: boolean;
     /** The class and the place of each instance in a request. @type {string[][]} */
     instances: string[][];
+    /** The place of each member that is null. @type {string[][]} */
+    nulls: string[][];
     /** Whether a form is incomplete until `read` has run. @returns {boolean} */
     get mustRead(): boolean;
     /** Adds the content of Blobs and Responses to their forms. @returns {Promise<void>} */

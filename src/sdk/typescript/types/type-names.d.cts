@@ -4,8 +4,9 @@ export const TYPES_FIELD: "hapax:types:typescript";
 export function classNameOf(value: any): string | undefined;
 /**
  * The member `types` of a claim, if there is an instance.
- * @param {string[][]} instances For each, its class and its place. @returns {{ types?: string }}
+ * A node takes a null for an absent member unless the digest has it. Here `undefined` says that, so every null counts.
+ * @param {string[][]} instances For each, its class and its place. @param {string[][]} nulls @returns {{ types?: string }}
  */
-export function typesMembers(instances: string[][]): {
+export function typesMembers(instances: string[][], nulls: string[][]): {
     types?: string;
 };

@@ -135,7 +135,12 @@ func (s *search) visitFields(pointer string, v reflect.Value) {
 			if s.namesFields && t.Name() == "" && field.Type.Kind() != reflect.Interface && !isOmitted {
 				s.noteType(own, v.Field(i))
 			}
+			zeroFields := s.zeroFields
+			if own == pointer && field.Type.Kind() == reflect.Pointer { // Its fields are absent while it is nil.
+				s.zeroFields = nil
+			}
 			s.visit(own, v.Field(i))
+			s.zeroFields = zeroFields
 		}
 	}
 }

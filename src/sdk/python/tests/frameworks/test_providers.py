@@ -31,7 +31,7 @@ def provider():
             self.end_headers()
             self.wfile.write(body.encode())
 
-        do_GET = do_POST  # noqa: N815
+        do_GET = do_POST
 
     with HTTPServer(("127.0.0.1", 0), Fake) as server:
         threading.Thread(target=server.serve_forever, args=[0.01]).start()
@@ -67,6 +67,11 @@ def test_a_lookup_may_return_one_and_any_result_without_a_form_leaves_doubt(prov
     assert charge("o-1").latest_charge.id == "ch_1"
 
 
+def test_an_object_of_its_second_api_keeps_its_class(hapax_client):
+    account = stripe.v2.core.Account.construct_from({"id": "acct_1", "object": "v2.core.account"}, KEY)
+    assert {type(hapax_client.execute("open", "k", 1, lambda run: account).value) for _ in "12"} == {type(account)}
+
+
 def test_any_other_result_is_stored_by_its_to_dict_but_is_no_request(hapax_client):
     class Receipt:
         def to_dict(self):
@@ -87,7 +92,7 @@ def is_replayed(client, key, first, retry):
 
 def test_an_event_is_a_request_whatever_its_pending_deliveries(hapax_client):
     def event(pending, amount):
-        return stripe.Event.construct_from({"id": "evt_1", "pending_webhooks": pending, "data": {"object": {"amount": amount}}}, KEY)
+        return stripe.Event.construct_from({"id": "evt", "pending_webhooks": pending, "data": {"object": {"amount": amount}}}, KEY)
 
     assert is_replayed(hapax_client, "same", event(2, 5), event(1, 5))
     assert not is_replayed(hapax_client, "other", event(2, 5), event(2, 6))
