@@ -115,7 +115,8 @@ class Cell:
 
         def is_over() -> bool:
             self._supervise()
-            return self.broker_log.read_text().count(f"queue '{self.name}' in vhost '/' has timed out") >= RETURNS or time.monotonic() > end
+            timeouts = self.broker_log.read_text().count(f"queue '{self.name}' in vhost '/' has timed out")
+            return timeouts >= RETURNS or time.monotonic() > end
 
         until("the consumer's timeouts", is_over)
 

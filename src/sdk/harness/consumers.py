@@ -70,7 +70,8 @@ def _run(plan: Plan, program: str, languages: Languages, directory: Path, desk: 
     elif plan.consumer != "celery":
         ask(desk, f"/rabbit/create/{plan.name}", [variant])
 
-    home, ledger, results = directory / plan.name, Ledger(), []
+    home, ledger = directory / plan.name, Ledger()
+    results: list[Result] = []
     home.mkdir()
     with running_cluster(program, home) as cluster, serving(json_handler(ledger.answer)) as bank, contextlib.ExitStack() as running:
         cluster.set_policies(POLICIES)
@@ -78,8 +79,8 @@ def _run(plan: Plan, program: str, languages: Languages, directory: Path, desk: 
                "BROKER": kind.rstrip("34"), "QUEUE": plan.name, "QUEUE_TYPE": variant}
         consumers = {
             group: running.enter_context(Server(
-                _command(plan, languages), {**env, "GROUP": f"{plan.name}-{group}", "HAPAX_TENANT": group, "BANK": f"{bank}/{group}"},
-                home / group))
+                _command(plan, languages),
+                {**env, "GROUP": f"{plan.name}-{group}", "HAPAX_TENANT": group, "BANK": f"{bank}/{group}"}, home / group))
             for group in ("abc" if variant == "three" else "a")
         }
 

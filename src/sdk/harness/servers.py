@@ -63,7 +63,8 @@ def kafka(directory: Path, brokers: int = 1) -> Iterator[dict[str, str]]:
         for number in range(1, brokers + 1):
             settings = {
                 "process.roles": "broker" + ",controller" * (number == 1), "node.id": number,
-                "listeners": f"PLAINTEXT://127.0.0.1:{controller + number}" + f",CONTROLLER://127.0.0.1:{controller}" * (number == 1),
+                "listeners": f"PLAINTEXT://127.0.0.1:{controller + number}"
+                + f",CONTROLLER://127.0.0.1:{controller}" * (number == 1),
                 "controller.listener.names": "CONTROLLER", "controller.quorum.voters": f"1@127.0.0.1:{controller}",
                 "log.dirs": directory / f"kafka-data-{number}", "group.initial.rebalance.delay.ms": 0,
                 "offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 1,
@@ -122,8 +123,8 @@ def secure_node(directory: Path) -> Iterator[dict[str, str]]:
 
 def main() -> int:
     servers: dict[str, Callable[[Path], contextlib.AbstractContextManager[dict[str, str]]]] = {
-        "postgresql": postgresql, "kafka": partial(kafka, brokers=2), "rabbitmq": rabbitmq, "rabbitmq-4": partial(rabbitmq, major=4),
-        "secure-node": secure_node,
+        "postgresql": postgresql, "kafka": partial(kafka, brokers=2), "rabbitmq": rabbitmq,
+        "rabbitmq-4": partial(rabbitmq, major=4), "secure-node": secure_node,
     }
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
     with tempfile.TemporaryDirectory(prefix="hapax-servers-") as directory, contextlib.ExitStack() as running:

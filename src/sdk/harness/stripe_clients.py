@@ -101,7 +101,8 @@ def _advised(caller: list[str], way: str, program: str, cluster: Cluster, home: 
                    "PYTHONPATH": str(SDK / "python"), "PYTHONDONTWRITEBYTECODE": "1"}
             running.enter_context(Server(fronts[way], env, home / way, port)).wait()
         calls = json.dumps([[order, 1, None] for order in REFUSALS])
-        output = subprocess.check_output([*caller, f"http://127.0.0.1:{port}" if way in fronts else url, calls], timeout=TASK_TIMEOUT_S)
+        front = f"http://127.0.0.1:{port}" if way in fronts else url
+        output = subprocess.check_output([*caller, front, calls], timeout=TASK_TIMEOUT_S)
     return json.loads(output), service.requests, service.charges
 
 

@@ -1,8 +1,10 @@
 """A Flask service behind the middleware, whose answers are those of the service at `SERVICE`."""
 
+import contextlib
+import http.client
 import os
+from urllib.parse import urlencode, urlsplit
 
-import requests
 from flask import Flask, Response, request
 
 from hapax.flask import Idempotency
@@ -13,5 +15,7 @@ Idempotency(app, caller=lambda request: "m-1", routes={"charge": {"operation": "
 
 @app.post("/v1/charges")
 def charge() -> Response:
-    answer = requests.post(os.environ["SERVICE"] + "/v1/charges", data=request.form, timeout=30)
-    return Response(answer.content, answer.status_code, dict(answer.headers))
+    with contextlib.closing(http.client.HTTPConnection(urlsplit(os.environ["SERVICE"]).netloc, timeout=30)) as service:
+        service.request("POST", "/v1/charges", urlencode(request.form))
+        answer = service.getresponse()
+        return Response(answer.read(), answer.status, answer.getheaders())

@@ -13,6 +13,7 @@ from celery import Task, current_task
 from celery.exceptions import Ignore, Reject, Retry, SoftTimeLimitExceeded, TaskPredicate
 from celery.signals import before_task_publish, task_failure
 from kombu import Exchange, Queue
+from kombu.exceptions import EncodeError
 
 from ._aio import AsyncClient
 from ._attempt import left_doubt
@@ -43,8 +44,8 @@ def idempotent_task(operation: str, *, key: Callable[..., Any], request: Callabl
 
     While another worker holds the key, or the cluster refuses it for now, the task comes again after `poll_interval`. While its
     key is in doubt, that pause doubles. After NothingHappened it is retried within `max_retries`.
-    With `revision`, it fails with Superseded without any retry. A task that fails without its work being over is copied to the queue
-    `NAME.parked-for-review`."""
+    With `revision`, it fails with Superseded without any retry. A task that fails without its work being over is copied to a queue
+    beside its own, such as `celery.parked-for-review`."""
     if not isinstance(poll_interval, timedelta) or poll_interval <= timedelta(0):
         raise ValueError(f"poll_interval must be a positive timedelta, not {poll_interval!r}")
     pause = poll_interval.total_seconds()
@@ -132,30 +133,33 @@ def _postpone(task: Task, why: Exception, seconds: float, headers: dict[str, int
     signature = task.signature_from_request(countdown=seconds, retries=task.request.retries)
     signature.options["headers"] = {**(signature.options.get("headers") or {}), **(headers or {})}
     try:
-        _send(task, signature)
+        with _confirming(task) as connection:
+            signature.apply_async(connection=connection)
     except Exception as error:
         raise Reject(error, requeue=True) from error
     raise Retry(exc=why, when=seconds, sig=signature)
 
 
-def _send(task: Task, signature: Any) -> None:
-    """By default Celery does not wait for RabbitMQ to confirm a message."""
-    with task.app.connection_for_write(transport_options={"confirm_publish": True}) as connection:
-        signature.apply_async(connection=connection)
+def _confirming(task: Task) -> Any:
+    """A connection to the broker. By default Celery does not wait for RabbitMQ to confirm a message."""
+    return task.app.connection_for_write(transport_options={"confirm_publish": True})
 
 
 def _park(sender: Task, exception: BaseException, **_: object) -> None:
     """Copies a task that has failed for good to a queue of its own, before Celery acknowledges and so drops it."""
-    request, is_over = sender.request, isinstance(exception, HapaxError) and _is_over(exception)
-    if sender.name not in _task_names or request.called_directly or request.is_eager or is_over:
+    request = sender.request
+    if sender.name not in _task_names or request.called_directly or request.is_eager or _is_over(exception):
         return
 
-    route = request.delivery_info or {}
-    name = f"{route.get('routing_key') or route.get('exchange')}.parked-for-review"
-    signature = sender.signature_from_request(queue=Queue(name, Exchange(name), name), retries=0, expires=None)
+    name = sender.app.amqp.router.route({"queue": getattr(sender, "queue", None)}, sender.name)["queue"].name + ".parked-for-review"
+    # A worker that runs the parked tasks must not get this one back at once.
+    countdown = _DOUBT_BACKOFF_S_MAX if (request.delivery_info or {}).get("routing_key") == name else None
+    signature = sender.signature_from_request(queue=Queue(name, Exchange(name), name), retries=0, expires=None, countdown=countdown)
+    options = {"serializer": sender.serializer, "ignore_result": sender.ignore_result, **signature.options}
     while True:
         try:
-            _send(sender, signature)
+            with _confirming(sender) as connection:  # `apply_async` would refuse arguments that do not fit the function.
+                sender.app.send_task(sender.name, signature.args, signature.kwargs, connection=connection, **options)
         except Exception:  # noqa: PERF203
             _log.exception("%s[%s] cannot be parked in %s", sender.name, request.id, name)
             time.sleep(_PARK_BACKOFF_S)
@@ -164,9 +168,12 @@ def _park(sender: Task, exception: BaseException, **_: object) -> None:
             return
 
 
-def _is_over(error: HapaxError) -> bool:
-    """Whether the work is done, or refused for good."""
-    return error.reply in ("rejected", "superseded") or (error.reply == "spent" and error.answer.get("outcome") in ("success", "rejected"))
+def _is_over(error: BaseException) -> bool:
+    """Whether the work is done, or refused for good. Celery encodes a result only after Hapax has stored it."""
+    if not isinstance(error, HapaxError):
+        return isinstance(error, EncodeError)
+    is_final = error.answer.get("outcome") in ("success", "rejected")
+    return error.reply in ("rejected", "superseded") or (error.reply == "spent" and is_final)
 
 
 def _date(sender: str, headers: dict[str, Any], **_: object) -> None:

@@ -13,6 +13,8 @@ from hapax.celery import idempotent_task
 def app():
     with Celery(broker="memory://") as app:
         yield app
+        with app.connection() as connection, connection.SimpleQueue("celery.parked-for-review") as queue:
+            queue.clear()  # All apps share the broker in memory.
 
 
 def once(**options):
@@ -246,3 +248,15 @@ def test_a_task_that_fails_for_good_is_parked_unless_its_work_is_over(app, failu
     trace_task(charge, "id", (), {}, request, app=app)
     with app.connection() as connection, connection.SimpleQueue("celery.parked-for-review", no_ack=True) as queue:
         assert [queue.get_nowait().headers["id"] for _ in range(queue.qsize())] == ["id"] * parked
+
+
+@pytest.mark.parametrize("routing_key", ["0." * 27 + "1.celery", "celery.parked-for-review"])
+def test_so_is_one_whose_arguments_do_not_fit_wherever_it_came_from(app, routing_key):
+    @app.task(shared=False)
+    @idempotent_task("charge", key=lambda order: order)
+    def charge(order):
+        return order
+
+    trace_task(charge, "id", (), {"renamed": 1}, {"id": "id", "delivery_info": {"routing_key": routing_key}}, app=app)
+    with app.connection() as connection, connection.SimpleQueue("celery.parked-for-review", no_ack=True) as queue:
+        assert bool(queue.get_nowait().headers["eta"]) == routing_key.endswith("review")

@@ -19,6 +19,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.UUID;
+import java.util.concurrent.Callable;
+import java.util.concurrent.Executors;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.admin.Admin;
@@ -31,9 +33,12 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.springframework.amqp.core.AmqpAdmin;
 import org.springframework.amqp.core.QueueBuilder;
+import org.springframework.amqp.rabbit.annotation.Exchange;
 import org.springframework.amqp.rabbit.annotation.Queue;
+import org.springframework.amqp.rabbit.annotation.QueueBinding;
 import org.springframework.amqp.rabbit.annotation.RabbitListener;
 import org.springframework.amqp.rabbit.core.RabbitTemplate;
+import org.springframework.amqp.support.AmqpHeaders;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.ApplicationContext;
@@ -41,6 +46,7 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.core.env.Environment;
 import org.springframework.kafka.annotation.KafkaListener;
 import org.springframework.kafka.core.KafkaTemplate;
+import org.springframework.messaging.handler.annotation.Header;
 
 @Tag("brokers")
 @Timeout(180)
@@ -124,7 +130,7 @@ class BrokersTest {
         }).released());
     }
 
-    /** "garbled" is parked for review if it cannot be read. */
+    /** "garbled" is parked for review if it cannot be read, and so is a refusal that ends a listener which calls Hapax. */
     private void settlesEachKind(SpringApplicationBuilder app, String broker, int unreadable) throws Exception {
         try (var context = app.run()) {
             var parked = context.getBean(broker + "ParkedMessages", ParkedMessages.class);
@@ -140,7 +146,7 @@ class BrokersTest {
             Apps.until(() -> Apps.runs(name + "end") == 1);
             assertEquals("completed", Apps.state(context, name + "crash"));
             assertEquals(2 - unreadable, parked.resend(name));
-            assertEquals(unreadable, parked.resend(name, ParkedMessages.Place.REVIEW));
+            assertEquals(unreadable == 1 ? 1 : 2, parked.resend(name, ParkedMessages.Place.REVIEW));
         }
     }
 
@@ -260,6 +266,49 @@ class BrokersTest {
                     .run("--spring.kafka.consumer.group-id=" + (sent == 0 ? "renamed" : name))) {
                 assertEquals(sent, context.getBean("kafkaParkedMessages", ParkedMessages.class).resend(name));
             }
+        }
+    }
+
+    @Test
+    void instancesThatResendAtOnceSendARecordOnce() throws Exception {
+        try (var context = app(OfKafka.class).run()) {
+            send(context, "kafka", "crash", "last");
+            Apps.until(() -> Apps.runs(name + "last") == 1);
+        }
+        var instances = Executors.newCachedThreadPool();
+        try (var context = app(OfKafka.class).properties("spring.kafka.listener.auto-startup=false").run()) {
+            Callable<Long> resend = () -> context.getBean("kafkaParkedMessages", ParkedMessages.class).resend(name);
+            long sent = 0;
+            for (var round : instances.invokeAll(List.of(resend, resend, resend))) {
+                sent += round.get();
+            }
+            assertEquals(1, sent + resend.call());
+        } finally {
+            instances.shutdown();
+        }
+    }
+
+    static class ByRoutingKey {
+        static volatile String event;
+
+        @RabbitListener(bindings = @QueueBinding(value = @Queue("${name}"), exchange = @Exchange("${name}"), key = "refunded"))
+        @Idempotent(operation = "op", key = "#key")
+        public void pay(String key, @Header(AmqpHeaders.RECEIVED_ROUTING_KEY) String routingKey) {
+            event = routingKey;
+            work(key);
+        }
+    }
+
+    @Test
+    void aMessageThatIsSentAgainHasItsRoutingKey() throws Exception {
+        try (var context = app(ByRoutingKey.class).run()) {
+            var parked = context.getBean("rabbitParkedMessages", ParkedMessages.class);
+            List.of("crash", "last").forEach(it -> context.getBean(RabbitTemplate.class).convertAndSend(name, "refunded", name + it));
+            Apps.until(() -> Apps.runs(name + "last") == 1);
+            release(context);
+            assertEquals(1, parked.resend(name));
+            Apps.until(() -> Apps.runs(name + "crash") == 2);
+            assertEquals("refunded", ByRoutingKey.event);
         }
     }
 

@@ -83,7 +83,9 @@ class ListenerStartTest {
             return (KafkaListenerContainerFactory<?>) Proxy.newProxyInstance(getClass().getClassLoader(),
                     new Class<?>[] {KafkaListenerContainerFactory.class}, (proxy, method, arguments) -> method.invoke(inner, arguments));
         }
+    }
 
+    static class UnrelatedInAnother {
         @KafkaListener(topics = "audit", containerFactory = "other")
         public void unrelated(String text) {}
     }
@@ -130,7 +132,7 @@ class ListenerStartTest {
     void soIsAListenerInAContainerThatCannotBeGuarded() {
         Apps.assertDoesNotStart("AlsoInAnother.pay", app(OtherFactory.class, AlsoInAnother.class));
         Apps.assertDoesNotStart("share group", app(OtherFactory.class, CallsInAnother.class));
-        try (var context = app(OtherFactory.class, OfKafka.class).run()) {
+        try (var context = app(OtherFactory.class, UnrelatedInAnother.class, OfKafka.class).run()) {
             assertEquals(2, context.getBean(KafkaListenerEndpointRegistry.class).getListenerContainers().size());
         }
     }

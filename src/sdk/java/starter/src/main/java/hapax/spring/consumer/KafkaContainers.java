@@ -4,6 +4,7 @@ import hapax.internal.Log;
 import java.lang.reflect.Method;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Properties;
@@ -71,7 +72,8 @@ final class KafkaContainers extends Containers {
     /** By default a consumer also gets the records of transactions that were aborted. */
     private void readCommitted(ContainerProperties container) {
         Binder settings = Binder.get(beans.getBean(Environment.class));
-        if (ISOLATION_PROPERTIES.stream().noneMatch(name -> settings.bind(name, String.class).isBound())) {
+        if (ISOLATION_PROPERTIES.stream().map(name -> settings.bind(name, String.class).orElse(""))
+                .noneMatch(level -> level.toLowerCase(Locale.ROOT).endsWith("uncommitted"))) {
             var own = new Properties(); // Its factory may share them with other containers.
             CollectionUtils.mergePropertiesIntoMap(container.getKafkaConsumerProperties(), own);
             own.putIfAbsent(ConsumerConfig.ISOLATION_LEVEL_CONFIG, "read_committed");

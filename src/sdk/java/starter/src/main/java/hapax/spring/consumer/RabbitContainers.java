@@ -93,6 +93,7 @@ final class RabbitContainers extends Containers implements ApplicationListener<C
             HapaxProperties.Consumers options, Scope scope, BooleanSupplier usesHapax) implements ChannelAwareMessageListener {
         @Override
         public void onMessage(Message message, Channel channel) throws Exception {
+            RabbitParking.restoreRoute(message);
             var delivery = new Delivery(options);
             String name = "a message of " + message.getMessageProperties().getConsumerQueue();
             // RabbitMQ dates no message by default. Its first claim cannot be much older than its first delivery.

@@ -24,6 +24,8 @@ final class RabbitParking implements ParkedMessages {
     private static final long CONFIRM_TIMEOUT_MS = 10_000;
     private static final int PERSISTENT = 2;
     private static final String RETURNS_HEADER = "x-delivery-count";
+    /** The queue, exchange and routing key of the original, each on a line. */
+    private static final String ROUTE_HEADER = "hapax-route";
     private static final Map<String, Object> QUORUM = Map.of("x-queue-type", "quorum");
     /** RabbitMQ 4 deletes a message at its 21st return by default, and each look at a queue is one. Older versions know no -1. */
     private static final Map<String, Object> UNLIMITED = Map.of("x-queue-type", "quorum", "x-delivery-limit", Integer.MAX_VALUE);
@@ -39,6 +41,16 @@ final class RabbitParking implements ParkedMessages {
     /** How often a quorum queue has got the message back. */
     static long returnsOf(Message message) {
         return message.getMessageProperties().getHeaders().get(RETURNS_HEADER) instanceof Number count ? count.longValue() : 0;
+    }
+
+    /** A copy comes through the default exchange. Its listener may go by the first exchange and routing key. */
+    static void restoreRoute(Message message) {
+        var properties = message.getMessageProperties();
+        String[] route = String.valueOf(properties.getHeaders().get(ROUTE_HEADER)).split("\n", 3);
+        if (route.length == 3 && route[0].equals(properties.getConsumerQueue()) && "".equals(properties.getReceivedExchange())) {
+            properties.setReceivedExchange(route[1]);
+            properties.setReceivedRoutingKey(route[2]);
+        }
     }
 
     void park(Message message, Place place, String reason, long queuedAtMs) throws IOException, InterruptedException {
@@ -155,8 +167,11 @@ final class RabbitParking implements ParkedMessages {
     }
 
     private static AMQP.BasicProperties dated(Message message, long queuedAtMs) {
-        message.getMessageProperties().setHeader(MessageTimes.HEADER, Long.toString(queuedAtMs));
-        return new DefaultMessagePropertiesConverter().fromMessageProperties(message.getMessageProperties(), "UTF-8");
+        var properties = message.getMessageProperties();
+        properties.setHeader(MessageTimes.HEADER, Long.toString(queuedAtMs));
+        properties.setHeader(ROUTE_HEADER, String.join("\n", properties.getConsumerQueue(), properties.getReceivedExchange(),
+                properties.getReceivedRoutingKey()));
+        return new DefaultMessagePropertiesConverter().fromMessageProperties(properties, "UTF-8");
     }
 
     /** A copy must not expire, go to further queues, or name another user. {@code reason} may be null. */
