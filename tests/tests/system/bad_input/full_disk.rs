@@ -12,7 +12,15 @@ use std::time::Duration;
 const RECORDS: usize = 40;
 
 async fn refused(client: &Client, key: &str) -> Result<()> {
-    let error = match client.within(Duration::from_secs(3)).claim(claim(&charge(key)?)).await {
+    let claim = claim(&charge(key)?);
+    // The client repeats a refused call until its deadline, which may cut the last one short.
+    let answered = until("an answer", Duration::from_secs(60), async || {
+        match client.within(Duration::from_secs(3)).claim(claim.clone()).await {
+            Err(error) if error.code() == ErrorCode::Deadline => Err(error.to_string()),
+            answer => Ok(answer),
+        }
+    });
+    let error = match answered.await? {
         Ok(replied) => anyhow::bail!("{key}: {:?}", replied.reply),
         Err(error) => error,
     };
@@ -76,6 +84,7 @@ mod slow {
         }
         let filler = small.0.join("filler");
         fill(&filler)?;
+        cluster.logs(0, "new claims are refused").await?;
         refused(&client, "refused").await?;
         for n in 0..RECORDS {
             kept(&client, &format!("kept-{n}")).await?;
