@@ -87,10 +87,11 @@ class Cell:
     def resends(self) -> None:
         self._pay("never", fate="parked")
         self._settle(resends=False)
-        for _ in range(ROUNDS):
-            if self._resends:
-                self._ask("resend")
-            self._settle(resends=False)  # On RabbitMQ, each look returns every parked message.
+        for _ in range(ROUNDS if self._resends else 0):
+            self._ask("resend")
+            self._settle(resends=False)
+        for _ in range(RETURNS if self._kind == "rabbit" else 0):  # Each look returns every parked message.
+            self._settle(resends=False)
 
         if self._kind == "kafka":
             texts = self._ask("read")

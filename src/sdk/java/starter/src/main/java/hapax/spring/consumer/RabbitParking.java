@@ -27,7 +27,7 @@ final class RabbitParking implements ParkedMessages {
     /** The queue, exchange and routing key of the original, each on a line. */
     private static final String ROUTE_HEADER = "hapax-route";
     private static final Map<String, Object> QUORUM = Map.of("x-queue-type", "quorum");
-    /** RabbitMQ 4 deletes a message at its 21st return by default, and each look at a queue is one. Older versions know no -1. */
+    /** RabbitMQ 4 deletes a message at its 21st return by default, and each look at a queue is one. */
     private static final Map<String, Object> UNLIMITED = Map.of("x-queue-type", "quorum", "x-delivery-limit", Integer.MAX_VALUE);
     /** Ends the name of a queue that stands in for one with that default. The arguments of a queue cannot change. */
     private static final String STAND_IN = ".kept";
