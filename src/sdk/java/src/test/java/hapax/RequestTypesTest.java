@@ -93,7 +93,8 @@ class RequestTypesTest {
         }
 
         isReplayed(once("patch", new Order(Map.of(), null)));
-        assertThrows(MismatchException.class, () -> isReplayed(once("patch", new Order(Collections.singletonMap("a", null), null))));
+        assertThrows(MismatchException.class,
+                () -> isReplayed(once("patch", new Order(Collections.singletonMap("a", null), null))));
     }
 
     @Test

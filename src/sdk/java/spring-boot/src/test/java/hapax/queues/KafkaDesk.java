@@ -32,7 +32,8 @@ record KafkaDesk(String address) implements Desk.Broker {
 
     private boolean create(String name, int partitions, String cleanup) throws Exception {
         try (var admin = Admin.create(Map.of("bootstrap.servers", address))) {
-            admin.createTopics(List.of(new NewTopic(name, partitions, (short) 1).configs(Map.of("cleanup.policy", cleanup)))).all().get();
+            admin.createTopics(List.of(new NewTopic(name, partitions, (short) 1).configs(Map.of("cleanup.policy", cleanup))))
+                    .all().get();
         }
         return true;
     }

@@ -237,8 +237,8 @@ class BrokersTest {
     void aParkedTopicIsAsSafeAsItsSourceAlsoIfItWasNot() throws Exception {
         try (var admin = admin()) {
             var limits = Map.of("max.message.bytes", "5000000", "min.insync.replicas", "2");
-            admin.createTopics(List.of(new NewTopic(name, 1, (short) 2).configs(limits), new NewTopic(name + ".parked", 1, (short) 1)))
-                    .all().get();
+            admin.createTopics(List.of(new NewTopic(name, 1, (short) 2).configs(limits),
+                    new NewTopic(name + ".parked", 1, (short) 1))).all().get();
             var random = new byte[2_000_000];
             new Random(1).nextBytes(random);
 
@@ -249,8 +249,10 @@ class BrokersTest {
             }
             for (String parked : List.of(name + ".parked", name + ".parked-for-review")) {
                 var resource = new ConfigResource(ConfigResource.Type.TOPIC, parked);
-                assertEquals("2", admin.describeConfigs(List.of(resource)).all().get().get(resource).get("min.insync.replicas").value());
-                assertEquals(2, admin.describeTopics(List.of(parked)).allTopicNames().get().get(parked).partitions().get(0).replicas().size());
+                assertEquals("2", admin.describeConfigs(List.of(resource)).all().get().get(resource)
+                        .get("min.insync.replicas").value());
+                assertEquals(2, admin.describeTopics(List.of(parked)).allTopicNames().get().get(parked)
+                        .partitions().get(0).replicas().size());
             }
         }
     }
@@ -303,7 +305,8 @@ class BrokersTest {
     void aMessageThatIsSentAgainHasItsRoutingKey() throws Exception {
         try (var context = app(ByRoutingKey.class).run()) {
             var parked = context.getBean("rabbitParkedMessages", ParkedMessages.class);
-            List.of("crash", "last").forEach(it -> context.getBean(RabbitTemplate.class).convertAndSend(name, "refunded", name + it));
+            List.of("crash", "last")
+                    .forEach(it -> context.getBean(RabbitTemplate.class).convertAndSend(name, "refunded", name + it));
             Apps.until(() -> Apps.runs(name + "last") == 1);
             release(context);
             assertEquals(1, parked.resend(name));

@@ -28,7 +28,8 @@ class DeliveryTest {
 
     @Test
     void onlyWhatIsOverIsAcknowledged() {
-        Map.of(refusal("spent", "success"), Step.ACKNOWLEDGE, refusal("spent", ""), Step.REVIEW, refusal("invalid", ""), Step.REVIEW,
+        Map.of(refusal("spent", "success"), Step.ACKNOWLEDGE, refusal("spent", ""), Step.REVIEW,
+                refusal("invalid", ""), Step.REVIEW,
                 new RejectedException(refusal("replayed", "rejected").reply(), null, null), Step.ACKNOWLEDGE,
                 new RejectedException(refusal("replayed", "error").reply(), null, null), Step.REVIEW,
                 new IllegalStateException(refusal("superseded", "")), Step.REVIEW, refusal("superseded", ""), Step.ACKNOWLEDGE,

@@ -81,7 +81,8 @@ class ListenerStartTest {
             inner.setConsumerFactory(consumers);
             inner.setAutoStartup(false);
             return (KafkaListenerContainerFactory<?>) Proxy.newProxyInstance(getClass().getClassLoader(),
-                    new Class<?>[] {KafkaListenerContainerFactory.class}, (proxy, method, arguments) -> method.invoke(inner, arguments));
+                    new Class<?>[] {KafkaListenerContainerFactory.class},
+                    (proxy, method, arguments) -> method.invoke(inner, arguments));
         }
     }
 

@@ -8,7 +8,7 @@ public interface ParkedMessages {
     enum Place {
         /** {@code NAME.parked}, for work that has failed or is in doubt. */
         PARKED,
-        /** {@code NAME.parked-for-review}. Sending these again can repeat work: its key expires, or it has none, or it cannot be read. */
+        /** {@code NAME.parked-for-review}. Sending these again can repeat work: its key expires, or cannot be read. */
         REVIEW;
 
         public String of(String name) {

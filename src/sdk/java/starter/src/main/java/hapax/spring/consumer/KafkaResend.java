@@ -61,7 +61,8 @@ final class KafkaResend implements ConsumerRebalanceListener {
         return count;
     }
 
-    private void sendAll(TopicPartition partition, List<ConsumerRecord<byte[], byte[]>> records) throws IOException, InterruptedException {
+    private void sendAll(TopicPartition partition, List<ConsumerRecord<byte[], byte[]>> records)
+            throws IOException, InterruptedException {
         long sentUntil = 0;
         try {
             for (var record : records) {

@@ -34,7 +34,8 @@ record KafkaTopics(Admin admin) {
 
     /** A topic that the broker creates by itself has one replica, takes 1 MiB, and drops its records after a week. */
     void prepare(String parked, String source) throws IOException, InterruptedException {
-        List<Node> replicas = partitionsOf(source).orElseThrow(() -> new IOException("there is no topic " + source)).get(0).replicas();
+        List<Node> replicas = partitionsOf(source).orElseThrow(() -> new IOException("there is no topic " + source))
+                .get(0).replicas();
         var partitions = partitionsOf(parked);
         if (partitions.isEmpty()) {
             Config wanted = configOf(source);
@@ -66,12 +67,12 @@ record KafkaTopics(Admin admin) {
     private void raiseLimits(String parked, Config wanted, int replicas) throws IOException, InterruptedException {
         Config present = configOf(parked);
         var changes = new ArrayList<AlterConfigOp>();
-        Map.of(MAX_MESSAGE_BYTES_CONFIG, recordBytesFor(wanted),
-                MIN_IN_SYNC_REPLICAS_CONFIG, Math.min(number(wanted, MIN_IN_SYNC_REPLICAS_CONFIG), replicas)).forEach((name, least) -> {
-                    if (number(present, name) < least) {
-                        changes.add(new AlterConfigOp(new ConfigEntry(name, least.toString()), AlterConfigOp.OpType.SET));
-                    }
-                });
+        long inSync = Math.min(number(wanted, MIN_IN_SYNC_REPLICAS_CONFIG), replicas);
+        Map.of(MAX_MESSAGE_BYTES_CONFIG, recordBytesFor(wanted), MIN_IN_SYNC_REPLICAS_CONFIG, inSync).forEach((name, least) -> {
+            if (number(present, name) < least) {
+                changes.add(new AlterConfigOp(new ConfigEntry(name, least.toString()), AlterConfigOp.OpType.SET));
+            }
+        });
         if (!changes.isEmpty()) {
             await(admin.incrementalAlterConfigs(Map.of(resource(parked), changes)).all());
         }
@@ -111,7 +112,8 @@ record KafkaTopics(Admin admin) {
     }
 
     /** Empty after this refusal. */
-    static <T> Optional<T> awaitUnless(Class<? extends Exception> refusal, Future<T> answer) throws IOException, InterruptedException {
+    static <T> Optional<T> awaitUnless(Class<? extends Exception> refusal, Future<T> answer)
+            throws IOException, InterruptedException {
         try {
             return Optional.ofNullable(await(answer));
         } catch (IOException e) {

@@ -29,7 +29,7 @@ import org.springframework.context.ApplicationListener;
 final class RabbitContainers extends Containers implements ApplicationListener<ConsumeOkEvent> {
     /**
      * A quorum queue drops a message at its delivery limit, by default 20, and each restart or consumer timeout counts for all that
-     * are prefetched. After so many returns a message is renewed. That changes the order, so with {@code keep-order} it waits longer.
+     * are prefetched. After so many returns a message is renewed. That changes the order, so {@code keep-order} allows more.
      */
     private static final int RETURNS_MAX = 2;
     private static final int ORDERED_RETURNS_MAX = 10;
