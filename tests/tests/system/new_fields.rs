@@ -6,54 +6,40 @@ use hapax_client::fingerprint::of;
 use hapax_client::{ClaimReply, ClaimRequest};
 use hapax_tests::{Spec, TestCluster, program};
 use serde::Serialize;
-use serde_json::{Value, json};
 
 #[derive(Serialize)]
 #[serde(rename = "Order")]
 struct Before {
-    more: Value,
+    id: u8,
 }
 
 #[derive(Serialize)]
 #[serde(rename = "Order")]
-struct After<T> {
-    more: Value,
-    coupon: Option<T>,
-}
-
-#[derive(Serialize)]
-#[serde(rename = "Order")]
-struct Patch {
-    more: Value,
+struct After {
+    id: u8,
     #[serde(skip_serializing_if = "Option::is_none")]
-    coupon: Option<()>,
+    coupon: Option<u8>,
 }
 
 #[derive(Serialize)]
-enum Side {
-    Debit(Option<u8>),
-    Credit(Option<u8>),
+#[serde(untagged)]
+enum Payment {
+    Void { id: u8 },
+    Refund { id: u8, refund: Option<u8> },
+    Capture { id: u8, capture: Option<u8> },
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_field_that_is_null_equals_an_absent_one_and_no_other_null_does() -> Result<()> {
+async fn a_skipped_field_equals_an_absent_one_and_a_null_that_names_a_variant_does_not() -> Result<()> {
     let cluster = TestCluster::start(program!(), Spec::nodes(1).shards(1)).await?;
     let client = cluster.client().await?;
-    let before = |more| of(&Before { more });
-    let after = |more, coupon: Option<u8>| of(&After { more, coupon });
-    let patch = |coupon| of(&Patch { more: json!(1), coupon });
+    let (before, refund) = (of(&Before { id: 1 })?, of(&Payment::Refund { id: 1, refund: None })?);
 
     let pairs = [
-        (before(json!(1))?, after(json!(1), None)?, true),
-        (before(json!({"a": null}))?, after(json!({"a": null}), None)?, true),
-        (before(json!(1))?, patch(None)?, true),
-        (before(json!(1))?, after(json!(1), Some(0))?, false),
-        (before(json!(1))?, after(json!(2), None)?, false),
-        (before(json!({}))?, before(json!({"a": null}))?, false),
-        (of(&json!({"a": 1}))?, of(&json!({"a": 1, "b": null}))?, false),
-        (patch(None)?, patch(Some(()))?, false),
-        (patch(None)?, after(json!(1), None)?, false),
-        (of(&Side::Debit(None))?, of(&Side::Credit(None))?, false),
+        (before.clone(), of(&After { id: 1, coupon: None })?, true),
+        (before, of(&After { id: 1, coupon: Some(0) })?, false),
+        (refund.clone(), of(&Payment::Capture { id: 1, capture: None })?, false),
+        (refund, of(&Payment::Void { id: 1 })?, false),
     ];
     for (number, (one, other, is_same)) in pairs.iter().enumerate() {
         for (way, first, retry) in [("up", one, other), ("down", other, one)] {

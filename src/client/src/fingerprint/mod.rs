@@ -29,7 +29,6 @@ use crate::digest::sha256;
 use document::Document;
 use hapax_core::{Fields, Fingerprint, Invalid};
 use serde::Serialize;
-use type_names::Types;
 
 /// Computes a fingerprint over raw bytes.
 ///
@@ -69,6 +68,9 @@ fn canonical_text(text: &[u8]) -> Result<Vec<u8>, Invalid> {
 /// Computes the fingerprint of a value's JSON, as [`json`] does, and a digest of the names of its types. So `Debit(5)` is not
 /// `Credit(5)`. Those names are the ones that serde reports, and are compared only with a record that has them too.
 ///
+/// A field that is `None` differs from an absent one, since it may be all that tells two variants of an untagged enum apart. Give a
+/// new optional field `#[serde(skip_serializing_if = "Option::is_none")]`, so that retries match across its deployment.
+///
 /// # Errors
 /// [`Invalid`] names `body` if the value has no JSON form, as NaN and infinities have none, is nested too deep, or is only
 /// `null`.
@@ -81,13 +83,8 @@ pub fn of<T: Serialize + ?Sized>(value: &T) -> Result<Print, Invalid> {
     let text = text.ok().filter(|_| is_finite(value)).ok_or(Invalid::new("body", "has no JSON form"))?;
     let fingerprint = json(&text)?;
 
-    let fields = match type_names::describe(value) {
-        Some(Types { names, meant_nulls }) => {
-            let fields = Fields::default().with_types("rust", names)?;
-            let rest = Print::digest_without_nulls(&text, None);
-            let with_meant = |meant| sha256(&[rest.unwrap_or(fingerprint.digest), meant].concat());
-            meant_nulls.map(with_meant).or(rest).into_iter().fold(fields, Fields::with_nulls_left_out)
-        }
+    let fields = match type_names::digest(value) {
+        Some(digest) => Fields::default().with_types("rust", digest)?,
         // A lookup that has missed would make all requests the same.
         None if text == b"null" => {
             return Err(Invalid::new(

@@ -9,37 +9,21 @@ use serde::ser::{self, Serializer};
 use std::collections::BTreeSet;
 use std::fmt::Error;
 
-/// What the JSON of a value does not show.
-pub(super) struct Types {
-    /// The digest of the names.
-    pub(super) names: [u8; 32],
-    /// That of the places where null may differ from an absent member, as in a map, or in a field that can be skipped.
-    pub(super) meant_nulls: Option<[u8; 32]>,
-}
-
-#[derive(Default)]
-struct Lines {
-    names: BTreeSet<String>,
-    meant_nulls: BTreeSet<String>,
-}
-
-/// `None` if a value is plain data, without any name.
-pub(super) fn describe<T: Serialize + ?Sized>(value: &T) -> Option<Types> {
-    let mut lines = Lines::default();
-    let (place, key) = (String::new(), String::new());
-    value.serialize(Visitor { lines: &mut lines, place, is_field: false, parts: 0, key }).ok()?;
-    let digest =
-        |lines: BTreeSet<String>| (!lines.is_empty()).then(|| sha256(String::from_iter(lines).as_bytes()));
-    Some(Types { names: digest(lines.names)?, meant_nulls: digest(lines.meant_nulls) })
+/// The digest of the names in a value; `None` if it is plain data, without any.
+pub(super) fn digest<T: Serialize + ?Sized>(value: &T) -> Option<[u8; 32]> {
+    let mut names = BTreeSet::new();
+    value
+        .serialize(Visitor { names: &mut names, place: String::new(), parts: 0, key: String::new() })
+        .ok()?;
+    let lines: String = names.into_iter().collect();
+    (!lines.is_empty()).then(|| sha256(lines.as_bytes()))
 }
 
 /// Visits one part of a value, and notes a line for each name.
 struct Visitor<'a> {
-    lines: &'a mut Lines,
+    names: &'a mut BTreeSet<String>,
     /// The steps from the whole value to this part.
     place: String,
-    /// Whether it is the whole value of a structure's field.
-    is_field: bool,
     /// How many of its elements have been visited.
     parts: usize,
     /// In a map, the JSON of the key whose value comes next.
@@ -50,27 +34,14 @@ impl Visitor<'_> {
     fn named(self, name: &str) -> Self {
         // serde_json passes its own numbers and raw texts as structures whose names begin so.
         if !name.starts_with('$') {
-            self.lines.names.insert(format!("{} {name}\n", self.place));
+            self.names.insert(format!("{} {name}\n", self.place));
         }
         self
     }
 
-    fn note_meant_null(&mut self, what: &str) -> Result<(), Error> {
-        self.lines.meant_nulls.insert(format!(
-            "{} {what}
-",
-            self.place
-        ));
-        Ok(())
-    }
-
-    fn part(&mut self, step: &str, is_field: bool) -> Visitor<'_> {
-        let place = format!("{}/{step}", self.place);
-        Visitor { lines: self.lines, place, is_field, parts: 0, key: String::new() }
-    }
-
     fn visit<T: Serialize + ?Sized>(&mut self, step: &str, part: &T) -> Result<(), Error> {
-        part.serialize(self.part(step, false))
+        let place = format!("{}/{step}", self.place);
+        part.serialize(Visitor { names: self.names, place, parts: 0, key: String::new() })
     }
 }
 
@@ -107,37 +78,24 @@ impl Serializer for Visitor<'_> {
         serialize_i8(i8) serialize_i16(i16) serialize_i32(i32) serialize_i64(i64) serialize_i128(i128)
         serialize_u8(u8) serialize_u16(u16) serialize_u32(u32) serialize_u64(u64) serialize_u128(u128)
         serialize_f32(f32) serialize_f64(f64) serialize_bool(bool) serialize_char(char)
-        serialize_bytes(&[u8])
+        serialize_str(&str) serialize_bytes(&[u8]) serialize_none() serialize_unit()
     }
     named! {
         serialize_tuple_struct(usize) serialize_struct(usize)
         serialize_tuple_variant(u32, &'static str, usize) serialize_struct_variant(u32, &'static str, usize)
     }
 
-    fn serialize_str(mut self, text: &str) -> Result<(), Error> {
-        let is_raw_json = self.place.ends_with("RawValue") && text.contains("null");
-        if is_raw_json { self.note_meant_null(text) } else { Ok(()) }
-    }
-
-    fn serialize_none(mut self) -> Result<(), Error> {
-        if self.is_field { Ok(()) } else { self.note_meant_null("null") }
-    }
-
-    fn serialize_unit(mut self) -> Result<(), Error> {
-        self.note_meant_null("null")
-    }
-
     fn serialize_some<T: Serialize + ?Sized>(self, part: &T) -> Result<(), Error> {
-        part.serialize(Visitor { is_field: false, ..self })
+        part.serialize(self)
     }
 
     fn serialize_unit_struct(self, name: &'static str) -> Result<(), Error> {
-        self.named(name).serialize_unit()
+        self.named(name);
+        Ok(())
     }
 
     fn serialize_unit_variant(self, name: &'static str, _: u32, _: &'static str) -> Result<(), Error> {
-        self.named(name);
-        Ok(())
+        self.serialize_unit_struct(name)
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(
@@ -152,14 +110,10 @@ impl Serializer for Visitor<'_> {
         self,
         name: &'static str,
         _: u32,
-        variant: &'static str,
+        _: &'static str,
         part: &T,
     ) -> Result<(), Error> {
-        let (mut named, nulls) = (self.named(name), |it: &Self| it.lines.meant_nulls.len());
-        let before = nulls(&named);
-        named.visit("0", part)?;
-        // Without its null, the JSON would lack the variant too.
-        if nulls(&named) > before { named.note_meant_null(variant) } else { Ok(()) }
+        self.serialize_newtype_struct(name, part)
     }
 
     fn serialize_seq(self, _: Option<usize>) -> Result<Self, Error> {
@@ -205,11 +159,7 @@ compound!(SerializeTupleStruct SerializeTupleVariant; {
 });
 compound!(SerializeStruct SerializeStructVariant; {
     fn serialize_field<T: Serialize + ?Sized>(&mut self, field: &'static str, part: &T) -> Result<(), Error> {
-        part.serialize(self.part(field, true))
-    }
-
-    fn skip_field(&mut self, field: &'static str) -> Result<(), Error> {
-        self.part(field, true).note_meant_null("skipped")
+        self.visit(field, part)
     }
 });
 compound!(SerializeMap; {
