@@ -5,6 +5,7 @@
 //! holder; their deadline is 30 s. A lease lasts 5 s. Tokens need not be given. `applied` and
 //! `lost` are about the oldest entry on its way, `confirmed` about the last round. Calls of one command share a frame.
 //! `flood N` sends that many claims of another tenant, all named `noisy`; `flood N VERB/KEY` sends that call as often.
+//! `verdict` releases a doubt that was seen just now. `gap MS` says that attempts after today's may have run unrecorded until then.
 //! `neighbour READY PROPOSED` is the report of another shard of the node to the group commit. Equal lines in a row are counted.
 
 use crate::asks::{address, claim_for, complete, get, list, release};
@@ -12,8 +13,9 @@ use goldenscript::{Command as Line, Context, Runner};
 use hapax_core::command::FORMAT;
 use hapax_core::policy::Policies;
 use hapax_core::quota::QuotaLimits;
-use hapax_core::regions::Admission;
-use hapax_core::request::RenewAsk;
+use hapax_core::regions::{Admission, Gap};
+use hapax_core::request::{RenewAsk, ResolveAsk};
+use hapax_core::seen_doubt::{GapsOver, unless_later};
 use hapax_core::{
     Address, Answer, Ask, Command, ErrorCode, LeaderHint, LogTime, Prepared, Principal, ReadRights, Record,
     Records, Refusal, Reply, Request, ShardState, Token, apply_batch_with, prepare_request,
@@ -60,6 +62,7 @@ struct Fake {
     is_full: bool,
     /// By the wall clock.
     has_horizon_passed: bool,
+    gap: Option<Gap>,
 }
 
 struct Map<'a>(&'a mut BTreeMap<Address, Arc<Record>>);
@@ -98,6 +101,10 @@ impl ReplicaView for Fake {
 
     fn applied(&self) -> (u64, LogTime) {
         (self.state.index, self.state.time)
+    }
+
+    fn gaps(&self, _: &Address) -> GapsOver {
+        GapsOver::of(self.gap)
     }
 
     fn admission(&self, _: &Address, _: LogTime) -> Admission {
@@ -164,6 +171,7 @@ impl Story {
                 has_own_vote: true,
                 is_full: false,
                 has_horizon_passed: false,
+                gap: None,
             },
             policies: Policies::new(&hapax_core::PolicyTable::default()).unwrap(),
             names: Vec::new(),
@@ -212,6 +220,11 @@ impl Story {
                 checkpoint: None,
                 mark: false,
             }),
+            "verdict" => {
+                let (address, reason) = (address(key), hapax_core::Reason::new("not charged")?);
+                let resolve = ResolveAsk { address, token, outcome: None, retention_ms: None, reason };
+                unless_later(resolve, Some(self.replica.time()))
+            }
             "list" => list(),
             _ => return Err(format!("{verb}: no such verb").into()),
         };
@@ -416,6 +429,12 @@ impl Runner for Story {
             }
             "past_horizon" => {
                 self.replica.has_horizon_passed = true;
+                String::new()
+            }
+            "gap" => {
+                let end = hapax_core::WallTime(args.next_pos().ok_or("until when?")?.parse()?);
+                let newest = self.tokens.values().max().ok_or("nothing was granted")?;
+                self.replica.gap = Some(Gap::assumed(end, (newest.as_u64() + 1).into()));
                 String::new()
             }
             "full" => {
