@@ -448,6 +448,11 @@ impl LinkTask {
             self.send_map(&mut stream, welcome.version).await;
             return Err(HandshakeError::WrongNode { expected: self.peer, found }.into());
         }
+        // A link can outlive its peer's membership. What a removed node knows must not stop a cluster that was recovered without it.
+        if self.map.read().as_ref().is_some_and(|map| map.node(self.peer).is_none()) {
+            self.send_map(&mut stream, welcome.version).await;
+            return Err(GreetError::Refused("it was removed from the cluster".to_owned()).into());
+        }
         let spoken = self.me.versions.at_level(self.map.read().as_ref().map(|map| map.level));
         spoken
             .agree(Versions { min: welcome.version, max: welcome.version })
