@@ -59,7 +59,7 @@ impl Session {
         &self,
         globals: &Globals,
         cluster: ClusterId,
-        founding: Option<FoundingId>,
+        founding: FoundingId,
     ) -> Option<Client> {
         let mut config = client_config(globals);
         config.cluster = Some(cluster);
@@ -91,20 +91,18 @@ impl Session {
         ask(&mut self.client.inspect().await?, question).await
     }
 
-    /// The founding of the cluster; `None` if its nodes are too old to report one.
-    pub(crate) async fn founding(&self) -> anyhow::Result<Option<FoundingId>> {
-        let (table, mut has_answer) = (self.client.table(), false);
-        let client = self.client.within(IDENTIFY_TIMEOUT);
+    /// The founding of the cluster.
+    pub(crate) async fn founding(&self) -> anyhow::Result<FoundingId> {
+        let (table, client) = (self.client.table(), self.client.within(IDENTIFY_TIMEOUT));
         for node in &table.nodes {
-            match client.ask_init(&node.client_addr, InitRequest::Identify).await {
-                Ok((welcome, _)) if welcome.node != node.id => {}
-                Ok((_, Some(InitReply::Identity(it)))) if it.founding.is_some() => return Ok(it.founding),
-                Ok((_, None)) => has_answer = true,
-                _ => {}
+            if let Ok((welcome, InitReply::Identity(identity))) =
+                client.ask_init(&node.client_addr, InitRequest::Identify).await
+                && let Some(founding) = identity.founding.filter(|_| welcome.node == node.id)
+            {
+                return Ok(founding);
             }
         }
-        anyhow::ensure!(has_answer, "no node says which cluster it belongs to");
-        Ok(None)
+        anyhow::bail!("no node says which cluster it belongs to")
     }
 
     /// A nonce for a new logical call.
@@ -152,7 +150,7 @@ pub(crate) fn client_config(globals: &Globals) -> ClientConfig {
 async fn have_all_stopped(client: &Client) -> bool {
     let answers = ask_each(client, client.seeds(), &InitRequest::Identify).await;
     let is_stopped = |reply| match reply {
-        Some(InitReply::Identity(it)) => it.founding.map(|_| it.unavailable.is_some()),
+        InitReply::Identity(it) => it.founding.map(|_| it.unavailable.is_some()),
         _ => Some(false),
     };
     let stopped: Vec<bool> =

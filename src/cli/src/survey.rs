@@ -65,13 +65,11 @@ impl Survey {
         Ok(Self { map, survivors })
     }
 
-    /// Also asks the nodes which of their replicas are halted. An earlier version lacks that request, and counts
-    /// as having none. A node that is only slow may have some, so that is an error.
+    /// Also asks the nodes which of their replicas are halted. One that does not answer may have some, so that is an error.
     pub(crate) async fn with_halts(mut self, client: &Client) -> anyhow::Result<Self> {
         for Survivor { client_addr, halted, .. } in self.survivors.values_mut() {
             match client.admin(client_addr, AdminRequest::Halted).await {
                 Ok(AdminReply::Halted(shards)) => *halted = shards,
-                Err(error) if error.code() == ErrorCode::Version => {}
                 Err(error) => bail!("{client_addr} did not say which of its replicas are halted: {error}"),
                 Ok(_) => bail!("{client_addr} did not say which of its replicas are halted"),
             }

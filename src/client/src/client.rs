@@ -148,7 +148,7 @@ impl Client {
     }
 
     /// For the command line: sends a request about its founding to the node with this client address, once, whichever cluster
-    /// it has. There is no reply if the node's version has no such requests.
+    /// it has.
     ///
     /// # Errors
     /// The node's refusal, or `unavailable`.
@@ -157,7 +157,7 @@ impl Client {
         &self,
         client_addr: &str,
         request: InitRequest,
-    ) -> Result<(Welcome, Option<InitReply>), Error> {
+    ) -> Result<(Welcome, InitReply), Error> {
         let Inner { env, config, .. } = &**self.inner();
         crate::config::check_addr(client_addr)?;
         ask_init(env, config, client_addr, request, env::after(env.now(), self.timeout)).await

@@ -215,20 +215,6 @@ impl Reply {
             Self::Exported(_) => "exported",
         }
     }
-
-    /// Removes what a client of command format 2 cannot read. Its claims have no revision, so a record with revisions gives
-    /// it a mismatch.
-    pub fn hide_format_3(&mut self) {
-        let hide = |view: &mut View| (view.revisions, view.imported) = (None, false);
-        match self {
-            Self::Granted(Granted { shadow_of: Some(reply), .. }) => reply.hide_format_3(),
-            Self::Granted(granted) => granted.marked = false,
-            Self::Mismatch(mismatch) => mismatch.revision = false,
-            Self::State(view) => hide(view),
-            Self::Page(page) => page.rows.iter_mut().for_each(|row| hide(&mut row.view)),
-            _ => {}
-        }
-    }
 }
 
 /// The right to run.

@@ -10,9 +10,6 @@ use bincode::{Decode, Encode};
 use hapax_core::{META_SHARD, tagged};
 use std::cmp::{Ordering, Reverse};
 
-/// The first protocol version that knows foundings.
-pub const VERSION_OF_FOUNDINGS: u16 = 4;
-
 /// The id of a founding; 16 hex digits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct FoundingId(pub u64);

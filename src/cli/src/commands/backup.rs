@@ -95,7 +95,13 @@ impl BackupArgs {
         copies.look_again(&session).await;
         let client_addrs = session.client().table().nodes.iter().map(|it| it.client_addr.clone()).collect();
         let manifest = backup
-            .finish(Origin { map: &map, founding, client_addrs }, began_ms, shards, copies.all(), lags)
+            .finish(
+                Origin { map: &map, founding: Some(founding), client_addrs },
+                began_ms,
+                shards,
+                copies.all(),
+                lags,
+            )
             .context("cannot write the manifest")?;
         let bytes = manifest.bytes();
         let saved = format!("saved {} records ({bytes} bytes) in {}", manifest.records(), dir.display());

@@ -63,9 +63,8 @@ impl InitArgs {
             (None, true) => "founded",
             (None, false) => "already founded",
         };
-        let id = outcome.id.map(|id| id.to_string());
-        let text =
-            id.as_ref().map_or_else(|| format!("{result}\n"), |id| format!("{result}: founding {id}\n"));
+        let id = outcome.id.to_string();
+        let text = format!("{result}: founding {id}\n");
         let json =
             json!({ "result": result.replace(' ', "_"), "founding": id, "warnings": outcome.warnings });
         screen.show(&json, &text)?;

@@ -10,7 +10,7 @@ use std::cmp::Reverse;
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Step<'a> {
     /// There is one cluster.
-    Done { id: Option<FoundingId>, warnings: Vec<String> },
+    Done { id: FoundingId, warnings: Vec<String> },
     /// Nothing can be decided yet, for this reason.
     Wait(String),
     /// These nodes found the cluster, or this restored one begins to serve.
@@ -103,13 +103,10 @@ pub(super) fn decide(survey: &Survey, keep: Option<FoundingId>, now_ms: u64) -> 
     }
     let (serving, others): (Vec<_>, Vec<_>) = clusters.iter().partition(|cluster| cluster.serves());
     ensure!(serving.len() <= 1, "{}", several("there are several clusters with this cluster.id", &clusters));
-    if !serving.is_empty() || survey.has_earlier_version {
+    if let Some(cluster) = serving.first() {
         let unused =
             others.iter().map(|it| format!("not a part of it: {it}; see docs/runbooks/two-clusters.md"));
-        return Ok(Step::Done {
-            id: serving.first().map(|it| it.id),
-            warnings: unused.chain(silent).collect(),
-        });
+        return Ok(Step::Done { id: cluster.id, warnings: unused.chain(silent).collect() });
     }
     let waiting: Vec<_> = clusters.iter().filter(|cluster| !cluster.is_stopped()).collect();
     ensure!(waiting.len() <= 1, "{}", several("a backup was restored on more than one node", &clusters));

@@ -33,8 +33,8 @@ const LAST_ANSWER_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// How long a decision to found a cluster holds, ms.
 const DECISION_AGE_MAX_MS: u64 = 24 * 3600 * 1000;
 
-/// A node's answer; it has no reply if its version has no such requests.
-pub(crate) type Answer = Result<(Welcome, Option<InitReply>), Error>;
+/// A node's answer.
+pub(crate) type Answer = Result<(Welcome, InitReply), Error>;
 
 /// Sends a request to all these client addresses at once. The answers are sorted by address.
 pub(crate) async fn ask_each(
@@ -71,8 +71,8 @@ pub(crate) struct Init<'a> {
 pub(crate) struct Outcome {
     /// Whether this run has ordered the founding, or let a restored node serve.
     pub(crate) has_founded: bool,
-    /// The id of the cluster; `None` if only nodes of an earlier version have answered.
-    pub(crate) id: Option<FoundingId>,
+    /// The id of the cluster.
+    pub(crate) id: FoundingId,
     /// What the operator should know.
     pub(crate) warnings: Vec<String>,
 }
@@ -86,8 +86,6 @@ struct Survey {
     silent_named: Vec<String>,
     /// The nodes that a named one knows of and has no answer from.
     silent_listed: Vec<String>,
-    /// Whether a named node runs an earlier version, whose client port is open only once it has a cluster.
-    has_earlier_version: bool,
 }
 
 impl Init<'_> {
@@ -154,7 +152,7 @@ impl Init<'_> {
         loop {
             let answers = ask_each(&client, client.seeds(), &InitRequest::Report).await;
             let why = |(addr, answer): (String, Answer)| match answer {
-                Ok((_, Some(InitReply::Report(report)))) => report
+                Ok((_, InitReply::Report(report))) => report
                     .not_ready
                     .first()
                     .map(|why| format!("{} is not ready yet: {why}", report.state.name)),
@@ -191,9 +189,8 @@ async fn survey(client: &Client) -> anyhow::Result<Survey> {
         let (at, cluster) = first.get_or_insert_with(|| (addr.clone(), welcome.cluster));
         ensure!(*cluster == welcome.cluster, "{at} and {addr} have different values of cluster.id");
         match reply {
-            Some(InitReply::Report(report)) => reports.push((addr, *report)),
-            Some(InitReply::Identity(_)) => bail!("{addr} answered something else"),
-            None => survey.has_earlier_version = true,
+            InitReply::Report(report) => reports.push((addr, *report)),
+            InitReply::Identity(_) => bail!("{addr} answered something else"),
         }
     }
     let (mut nodes, mut silent) = (BTreeMap::<NodeId, NodeState>::new(), BTreeMap::new());
@@ -230,13 +227,8 @@ async fn order<'a>(
     nodes: impl IntoIterator<Item = &'a NodeState>,
     request: InitRequest,
 ) -> anyhow::Result<Vec<String>> {
-    let (mut addrs, mut failures) = (Vec::new(), Vec::new());
-    for node in nodes {
-        match node.client_addr.as_str() {
-            "" => failures.push(format!("{} runs an earlier version", node.name)),
-            addr => addrs.push(addr.to_owned()),
-        }
-    }
+    let addrs: Vec<String> = nodes.into_iter().map(|node| node.client_addr.clone()).collect();
+    let mut failures = Vec::new();
     for (addr, answer) in ask_each(client, &addrs, &request).await {
         match answer {
             Ok(_) => {}

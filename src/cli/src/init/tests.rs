@@ -76,10 +76,8 @@ fn silence_founds_nothing_and_lets_no_restored_node_serve() {
 fn one_map_is_enough_to_found_nothing() {
     let survey =
         Survey { silent_named: vec!["n3".to_owned()], ..of([empty(1, &[1]), alone(2, Stage::Starting)]) };
-    let done = Step::Done { id: Some(FoundingId(2)), warnings: vec!["n3".to_owned()] };
+    let done = Step::Done { id: FoundingId(2), warnings: vec!["n3".to_owned()] };
     assert_eq!(decide(&survey, None, 100).unwrap(), done);
-    let earlier = Survey { has_earlier_version: true, ..of([empty(1, &[1])]) };
-    assert!(matches!(decide(&earlier, None, 100), Ok(Step::Done { .. })));
     let mut stopped = alone(2, Stage::Running);
     stopped.side.as_mut().unwrap().yielded_to = alone(1, Stage::Running).as_winner();
     assert!(error(&of([stopped, empty(3, &[3])]), None).contains("have stopped"));

@@ -14,8 +14,7 @@ use bytes::BytesMut;
 use hapax_core::ErrorCode;
 use hapax_wire::client::init::{Identity, InitAsk, InitReply, InitRequest};
 use hapax_wire::client::{Hello, ToClient, Welcome};
-use hapax_wire::founding::{FoundingId, VERSION_OF_FOUNDINGS};
-use hapax_wire::version::{VERSION_OF_INSPECTION, format_of};
+use hapax_wire::version::format_of;
 use hapax_wire::{ClusterId, Decoder, Frame, Message, MessageFault, Versions, limits};
 use parking_lot::RwLock;
 use std::sync::{Arc, OnceLock};
@@ -45,7 +44,7 @@ pub(crate) async fn dial(
 ) -> Result<Link, Error> {
     let cluster = origin.read().cluster;
     let (mut opened, welcome) = open(env, config, addr, cluster, deadline).await?;
-    let identity = opened.identify(&welcome, deadline).await?;
+    let identity = opened.identify(deadline).await?;
     origin.write().admit(&welcome, &identity, routes.table().as_deref())?;
     let in_flight = usize::try_from(welcome.limits.in_flight).unwrap_or(usize::MAX).min(limits::IN_FLIGHT);
     let call_slots = CallSlots::new(in_flight, config.max_in_flight);
@@ -60,11 +59,10 @@ pub(crate) async fn dial(
         closed_with: OnceLock::new(),
     });
     let task = env.spawn(drive(Arc::clone(&shared), taken, opened));
-    Ok(Link { queue, shared, format: format_of(welcome.version), version: welcome.version, _task: task })
+    Ok(Link { queue, shared, format: format_of(welcome.version), _task: task })
 }
 
-/// Sends one request on a connection of its own, to a node of any founding or of none. There is no reply if the node's version
-/// has no such requests.
+/// Sends one request on a connection of its own, to a node of any founding or of none.
 ///
 /// # Errors
 /// The node's refusal, or `unavailable`.
@@ -74,10 +72,10 @@ pub(crate) async fn ask_init(
     addr: &str,
     request: InitRequest,
     deadline: Instant,
-) -> Result<(Welcome, Option<InitReply>), Error> {
+) -> Result<(Welcome, InitReply), Error> {
     let connected_by = deadline.min(env::after(env.now(), config.connect_timeout));
     let (mut opened, welcome) = open(env, config, addr, config.cluster, connected_by).await?;
-    let reply = opened.ask(&welcome, request, deadline).await?;
+    let reply = opened.ask(request, deadline).await?;
     Ok((welcome, reply))
 }
 
@@ -85,17 +83,13 @@ impl Inspector {
     /// Connects to a node of the client's cluster.
     ///
     /// # Errors
-    /// As for [`dial`]; `version` if the node answers no questions.
+    /// As for [`dial`].
     pub(crate) async fn dial(client: &Client, addr: &str, deadline: Instant) -> Result<Self, Error> {
         let inner = client.inner();
         let (env, mut origin) = (inner.env.clone(), inner.pool.origin());
         let deadline = deadline.min(env::after(env.now(), inner.config.connect_timeout));
         let (mut opened, welcome) = open(&env, &inner.config, addr, origin.cluster, deadline).await?;
-        if welcome.version < VERSION_OF_INSPECTION {
-            let why = format!("node {addr} runs an earlier version, which has no such reports");
-            return Err(Error::definite(ErrorCode::Version, why));
-        }
-        let identity = opened.identify(&welcome, deadline).await?;
+        let identity = opened.identify(deadline).await?;
         origin.admit(&welcome, &identity, inner.routes.table().as_deref())?;
         let Opened { stream, decoder } = opened;
         Ok(Self { stream: Box::new(stream), decoder, env, timeout: client.timeout(), id: 0 })
@@ -128,25 +122,16 @@ async fn open(
 
 impl Opened {
     /// Asks which founding the node belongs to, and whether it serves.
-    async fn identify(&mut self, welcome: &Welcome, deadline: Instant) -> Result<Identity, Error> {
-        match self.ask(welcome, InitRequest::Identify, deadline).await {
-            Ok(Some(InitReply::Identity(identity))) => Ok(identity),
-            Ok(Some(InitReply::Report(_))) => Err(stranger()),
-            Ok(None) => Ok(Identity { founding: Some(FoundingId::FIRST), unavailable: None }),
+    async fn identify(&mut self, deadline: Instant) -> Result<Identity, Error> {
+        match self.ask(InitRequest::Identify, deadline).await {
+            Ok(InitReply::Identity(identity)) => Ok(identity),
+            Ok(InitReply::Report(_)) => Err(stranger()),
             Err(error) => Err(error.made_definite()),
         }
     }
 
-    /// Sends a request before the connection carries anything else; `None` if the node's version does not know it.
-    async fn ask(
-        &mut self,
-        welcome: &Welcome,
-        request: InitRequest,
-        deadline: Instant,
-    ) -> Result<Option<InitReply>, Error> {
-        if welcome.version < VERSION_OF_FOUNDINGS {
-            return Ok(None);
-        }
+    /// Sends a request before the connection carries anything else.
+    async fn ask(&mut self, request: InitRequest, deadline: Instant) -> Result<InitReply, Error> {
         let mut out = BytesMut::new();
         InitAsk { id: 0, request }.put(&mut out).map_err(|fault| Error::from(fault.refusal()))?;
         let exchange = async {
@@ -154,7 +139,7 @@ impl Opened {
             self.stream.flush().await.map_err(failed)?;
             loop {
                 match ToClient::take(&self.next_frame().await?) {
-                    Ok(ToClient::InitAnswer(answer)) => return Ok(Some(answer.reply)),
+                    Ok(ToClient::InitAnswer(answer)) => return Ok(answer.reply),
                     Ok(ToClient::Answer(answer)) => return Err(super::refused(answer.answer)),
                     Ok(ToClient::Error(error)) => return Err(error.refusal.into()),
                     // A table may be of a cluster that is not this client's.

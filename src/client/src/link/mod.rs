@@ -32,7 +32,6 @@ use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::client::{ShardTable, ToClient};
 use hapax_wire::map::{Change, Map, ShardsUpdate};
 use hapax_wire::status::NodeStatus;
-use hapax_wire::version::{VERSION_OF_MAPS, VERSION_OF_SPLITS, VERSION_OF_TRACES};
 use pending::{Pending, Waiting};
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
@@ -49,7 +48,7 @@ pub(crate) struct Call {
 /// An entry of the writer's queue.
 #[derive(Debug)]
 enum Outgoing {
-    Call { id: u64, deadline: Instant, call: Arc<Call>, takes_trace: bool },
+    Call { id: u64, deadline: Instant, call: Arc<Call> },
     Cancel { id: u64 },
     TableAsk { id: u64 },
     StatusAsk { id: u64 },
@@ -86,8 +85,6 @@ pub(crate) struct Link {
     shared: Arc<Shared>,
     /// The newest command format that the node supports.
     format: u8,
-    /// The version that the node speaks.
-    version: u16,
     _task: Task,
 }
 
@@ -110,8 +107,7 @@ impl Link {
             let text = "the node runs an older version that does not support this call";
             return Err(Error::definite(ErrorCode::Version, text));
         }
-        let takes_trace = self.version >= VERSION_OF_TRACES;
-        let make = |id| Outgoing::Call { id, deadline, call: Arc::clone(call), takes_trace };
+        let make = |id| Outgoing::Call { id, deadline, call: Arc::clone(call) };
         match self.ask(Purpose::of(&call.request.ask), make, deadline).await? {
             ToClient::Answer(answer) => Ok(answer.answer),
             _ => Err(unexpected()),
@@ -137,19 +133,11 @@ impl Link {
 
     /// Makes changes to the map of the cluster, if any, and returns it.
     pub(crate) async fn map(&self, changes: Vec<Change>, deadline: Instant) -> Result<Map, Error> {
-        if self.version < VERSION_OF_MAPS {
-            let text = "the node runs an older version, whose cluster cannot change";
-            return Err(Error::definite(ErrorCode::Version, text));
-        }
         self.ask_for_map(|id| Outgoing::MapAsk { id, changes }, deadline).await
     }
 
     /// Changes what the cluster's splits aim at, and returns its map.
     pub(crate) async fn set_shards(&self, update: ShardsUpdate, deadline: Instant) -> Result<Map, Error> {
-        if self.version < VERSION_OF_SPLITS {
-            let text = "the node runs an older version, whose shards cannot split: upgrade all nodes first";
-            return Err(Error::definite(ErrorCode::Version, text));
-        }
         self.ask_for_map(|id| Outgoing::ShardsAsk { id, update }, deadline).await
     }
 
@@ -164,12 +152,6 @@ impl Link {
 
     /// Sends a step of a backup or a recovery.
     pub(crate) async fn admin(&self, request: AdminRequest, deadline: Instant) -> Result<AdminReply, Error> {
-        if self.version < VERSION_OF_MAPS {
-            return Err(Error::definite(
-                ErrorCode::Version,
-                "the node runs an older version: upgrade it first",
-            ));
-        }
         let answer = self.ask(Purpose::Question, |id| Outgoing::AdminAsk { id, request }, deadline).await;
         // A node closes the connection on a request that it cannot decode.
         if answer.is_err() && self.shared.closed_with.get() == Some(&ErrorCode::Invalid) {

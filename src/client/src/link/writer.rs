@@ -81,12 +81,12 @@ fn gather_calls<I: Iterator<Item = Outgoing>>(
     now: Instant,
 ) {
     let mut frame = CallsFrame::start(out);
-    while let Some(Outgoing::Call { id, deadline, call, takes_trace }) = items.peek() {
+    while let Some(Outgoing::Call { id, deadline, call }) = items.peek() {
         let left_ms = u32::try_from(deadline.saturating_duration_since(now).as_millis()).unwrap_or(u32::MAX);
         if left_ms == 0 {
             shared.pending.fail(*id, Error::late(false));
         } else if shared.pending.send(*id) {
-            match frame.push_traced(*id, left_ms, &call.request, call.trace.filter(|_| *takes_trace)) {
+            match frame.push_traced(*id, left_ms, &call.request, call.trace) {
                 Push::Taken => {}
                 Push::Full => break,
                 Push::Refused(fault) => shared.pending.fail(*id, Error::from(fault.refusal())),

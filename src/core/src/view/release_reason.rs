@@ -2,7 +2,7 @@
 //!
 //! Contract: [`ViewDetail`] cannot gain a field, because callers build and match it exhaustively. The reason therefore
 //! travels in `outcome`, which an open record and one in doubt do not have. Only callers that ask for it receive it:
-//! the node hides it from clients of older versions, and the client from its other callers.
+//! the client hides it from its other callers.
 
 use super::{StateKind, View, ViewDetail};
 use crate::outcome::{Metadata, Outcome, OutcomeClass};

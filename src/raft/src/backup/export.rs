@@ -12,7 +12,6 @@ use hapax_core::{ErrorCode, Refusal};
 use hapax_host::env::aside;
 use hapax_store::records::{SnapshotChunks, StoreError};
 use hapax_wire::client::admin::{AdminReply, PART_BYTES};
-use hapax_wire::version::VERSION_OF_SPLITS;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -25,12 +24,11 @@ pub struct Export(mpsc::Receiver<Result<AdminReply, Refusal>>);
 
 impl Export {
     /// Begins to export a shard that this node leads. `number` is its own, or that of a slice which includes the one that it has.
-    /// `version` is that of the reader's protocol.
     ///
     /// # Errors
     /// `not_leader`; `overloaded` if the node runs 16 already; `unavailable` if the records cannot be read; `version` if the
-    /// shard has split and no slice is named, or if the reader could not keep its routes.
-    pub async fn begin(router: &Router, number: u32, version: u16) -> Result<Self, Refusal> {
+    /// shard has split and no slice is named.
+    pub async fn begin(router: &Router, number: u32) -> Result<Self, Refusal> {
         let slice = Slice::from_number(number);
         let shard = slice.map_or(number, Slice::shard);
         let elsewhere = || not_leader(router.leader_hint(shard));
@@ -43,10 +41,7 @@ impl Export {
         state.records.flush().await.map_err(|error| unreadable(&state, &error))?;
         let view = state.records.view().map_err(|error| unreadable(&state, &error))?;
         check_slice(&state, &view.meta().split, slice)?;
-        let view = if version < VERSION_OF_SPLITS { view.in_format_3() } else { Some(view) };
-        let too_new =
-            || Refusal::definite(ErrorCode::Version, "the shard has region routes: use a newer `hapax`");
-        let chunks = view.ok_or_else(too_new)?.chunks();
+        let chunks = view.chunks();
         let (parts, export) = mpsc::channel(1);
         hapax_host::task::spawn(async move {
             send(state, chunks, parts).await;

@@ -68,13 +68,9 @@ fn describe(replicas: &Replicas, id: GroupId) -> StoredReplica {
 /// Begins the meta shard again on this node, from its map, which must have this version.
 ///
 /// # Errors
-/// [`EditError::Rule`] if the meta shard has a quorum, or the map has changed; [`EditError::OldNode`].
+/// [`EditError::Rule`] if the meta shard has a quorum, or the map has changed.
 pub async fn recover_meta(router: &Arc<Router>, version: u64) -> Result<(), EditError> {
     let context = router.context();
-    // Like every change of the map, this raises the level.
-    if context.links.has_old_node() {
-        return Err(EditError::OldNode);
-    }
     if matches!(timeout(META_QUORUM_TIMEOUT, prove(router, version)).await, Ok(Ok(()))) {
         return Err(MapError::Rule("the meta shard has a quorum: it needs no recovery".to_owned()).into());
     }

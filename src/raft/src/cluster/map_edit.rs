@@ -13,7 +13,7 @@ use hapax_core::{
     Principal, RESERVED_TENANT, Reason, Refusal, Reply, Request, StateKind, Tenant, Token,
 };
 use hapax_wire::map::{Change, Map, MapError};
-use hapax_wire::version::{VERSION_OF_GAPS, VERSION_OF_MAPS, format_of};
+use hapax_wire::version::{VERSION_OF_GAPS, format_of};
 use parking_lot::Mutex;
 use std::io;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ pub enum EditError {
     /// The change breaks a rule.
     #[error(transparent)]
     Rule(#[from] MapError),
-    /// A node of the cluster runs a version without maps.
+    /// A node of the cluster runs a version that could not read the new map.
     #[error(
         "a node of the cluster runs a version of Hapax that cannot follow changes, or is held at its protocol: upgrade all \
          nodes first, and remove cluster.protocol_version"
@@ -131,16 +131,13 @@ pub(crate) async fn edit_with(
     within: Duration,
 ) -> Result<Arc<Map>, EditError> {
     let (context, deadline) = (router.context(), Instant::now() + within);
-    if context.links.has_old_node() {
-        return Err(EditError::OldNode);
-    }
     loop {
         let map = context.map.now();
         let why = match next_of(&map) {
             Ok(Some(next))
                 if next.level > map.level
                     && !(next.losses().is_some() && context.links.all_connected_speak(next.level))
-                    && format_of(next.level) > context.links.format().max(format_of(VERSION_OF_MAPS)) =>
+                    && format_of(next.level) > context.links.format() =>
             {
                 return Err(EditError::OldNode);
             }
@@ -187,9 +184,6 @@ pub(super) async fn publish_next(
 ) -> Result<bool, EditError> {
     let context = router.context();
     let Some(next) = next? else { return Ok(false) };
-    if context.links.has_old_node() {
-        return Err(EditError::OldNode);
-    }
     let published = publish(router, &next).await.map_err(|why| EditError::Unavailable(why.to_string()))?;
     let is_made = published == next;
     context.map.take(published).await?;

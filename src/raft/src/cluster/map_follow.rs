@@ -16,7 +16,6 @@ use hapax_wire::founding::Stage;
 use hapax_wire::ids::{NodeId, ReplicaId};
 use hapax_wire::map::Map;
 use hapax_wire::peer::{MapAsk, PeerBody};
-use hapax_wire::version::VERSION_OF_MAPS;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -174,7 +173,7 @@ async fn poll(context: &Context, peer_state: &PeerState) {
             take(context, map).await;
         }
         let mut links = context.links.all();
-        links.retain(|link| link.speaks(VERSION_OF_MAPS));
+        links.retain(|link| link.is_up());
         turn = (turn + POLLED_PEERS_MAX) % links.len().max(1);
         links.rotate_left(turn);
         join_all(links.iter().take(count).map(|link| ask(context, link))).await;

@@ -13,7 +13,6 @@ use futures_util::future::{join, join_all};
 use hapax_host::stop::Stopping;
 use hapax_wire::ids::NodeId;
 use hapax_wire::peer::{Channel, NodeSite, PeerBody, PeerFrame, SitesAsk, SitesReply};
-use hapax_wire::version::VERSION_OF_SITES;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -59,7 +58,7 @@ async fn search(context: &Context, turn: usize) {
     let Some(own) = own_site(context).filter(|_| !context.boot_records.may_be_copy()) else { return };
     let ask = &SitesAsk { own };
     let mut links = context.links.all();
-    links.retain(|link| link.is_up() && link.speaks(VERSION_OF_SITES));
+    links.retain(|link| link.is_up());
     let first = turn.wrapping_mul(ASKED_PEERS_MAX) % links.len().max(1);
     links.rotate_left(first);
     links.truncate(ASKED_PEERS_MAX);
@@ -78,7 +77,7 @@ async fn search(context: &Context, turn: usize) {
 
 async fn ask_seed(context: &Context, addr: &str, ask: SitesAsk) -> Option<PeerBody> {
     let dialled = dial(addr, context.links.me(), Channel::Control, EXCHANGE_TIMEOUT).await.ok();
-    let (mut stream, mut decoder, _) = dialled.filter(|(_, _, it)| it.version >= VERSION_OF_SITES)?;
+    let (mut stream, mut decoder, _) = dialled?;
     request(&mut stream, &mut decoder, PeerFrame { rpc: 1, body: ask.into() }).await.ok()
 }
 

@@ -17,7 +17,6 @@ use hapax_wire::ids::NodeId;
 use hapax_wire::map::Map;
 use hapax_wire::peer::PeerBody;
 use hapax_wire::peer::routes::{RoutesAsk, RoutesReply, Task};
-use hapax_wire::version::VERSION_OF_REGIONS;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -86,7 +85,7 @@ impl LocalRegion {
 
     async fn ask_peer(&self, shard: u32, ask: RoutesAsk, within: Duration) -> Result<RoutesReply, Refusal> {
         let node = self.router.leader_node(shard).ok_or_else(no_leader)?;
-        let link = self.context().links.get(node).filter(|link| link.speaks(VERSION_OF_REGIONS));
+        let link = self.context().links.get(node);
         let size = match &ask.task {
             Task::Commit(commands) => commands.iter().map(hapax_store::codec::batch::command_bytes_max).sum(),
             _ => 1024,

@@ -17,7 +17,7 @@ use hapax_wire::region::{
     Description, Memberships, RegionHello, RegionReply, RegionRequest, RegionResponse, RequestBody,
     RouteRequest,
 };
-use hapax_wire::version::{VERSION_OF_DESCRIPTIONS, VERSION_OLDEST, Versions};
+use hapax_wire::version::{VERSION_OLDEST, Versions};
 use hapax_wire::{Decoder, Message, client, kind, limits};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -123,20 +123,12 @@ impl Link {
         self.exchange(RequestBody::Ping, CONNECT_TIMEOUT).await.map(drop)
     }
 
-    /// What the region is like under a prefix; `None` if either side runs an earlier version.
-    pub(super) async fn describe(
-        &self,
-        prefix: &Prefix,
-        within: Duration,
-    ) -> Result<Option<Description>, Refusal> {
+    /// What the region is like under a prefix.
+    pub(super) async fn describe(&self, prefix: &Prefix, within: Duration) -> Result<Description, Refusal> {
         let connection = self.connection().await?;
-        if connection.version < VERSION_OF_DESCRIPTIONS {
-            return Ok(None);
-        }
-
         let mut sent = connection.send(RequestBody::Describe(prefix.clone()))?;
         match timeout(within, sent.next()).await.map_err(|_| unavailable("it did not answer in time"))?? {
-            RegionReply::Described(description) => Ok(Some(*description)),
+            RegionReply::Described(description) => Ok(*description),
             _ => Err(unexpected_reply()),
         }
     }
@@ -144,10 +136,6 @@ impl Link {
     /// The routes of the region that name this one.
     pub(super) async fn routes(&self, within: Duration) -> Result<Memberships, Refusal> {
         let connection = self.connection().await?;
-        if connection.version < VERSION_OF_DESCRIPTIONS {
-            return Err(unavailable("it runs an earlier version, which cannot list its routes"));
-        }
-
         match connection.send(RequestBody::Routes)?.only_reply(within).await? {
             RegionReply::Routes(routes) => Ok(routes),
             _ => Err(unexpected_reply()),

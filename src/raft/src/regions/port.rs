@@ -22,7 +22,6 @@ use hapax_wire::peer::routes::{FeedPull, RoutesReply, Task};
 use hapax_wire::region::{
     RegionAsk, RegionCall, RegionHello, RegionReply, RegionRequest, RegionResponse, RequestBody, RouteRequest,
 };
-use hapax_wire::version::VERSION_OF_START_CHECKS;
 use hapax_wire::{Decoder, Message, limits};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -60,12 +59,12 @@ pub(super) async fn accept(local: Arc<LocalRegion>, listener: TcpListener) {
     }
 }
 
-/// Both handshakes; returns the name of the region, and the agreed version.
+/// Both handshakes; returns the name of the region.
 async fn admit(
     local: &LocalRegion,
     stream: TcpStream,
     from: SocketAddr,
-) -> Option<(Stream, Decoder, (String, u16))> {
+) -> Option<(Stream, Decoder, String)> {
     let (security, me) = (&local.context().config.security, hello(local.context()));
     let deny = |refusal: &Refusal| {
         tracing::warn!(%from, why = refusal.text, "refused a connection to the region port");
@@ -95,7 +94,7 @@ async fn admit(
     let frame = next_frame(&mut stream, &mut decoder).await.ok()??;
     let checked = RegionHello::take(&frame)
         .map_err(|_| Refusal::definite(ErrorCode::Invalid, "this is the port for other regions"))
-        .and_then(|other| check(local, &stream, (&me, &other)).map(|version| (other.region, version)));
+        .and_then(|other| check(local, &stream, (&me, &other)).map(|()| other.region));
     let region = match checked {
         Ok(region) => region,
         Err(refusal) => {
@@ -115,7 +114,7 @@ fn check(
     local: &LocalRegion,
     stream: &Stream,
     (me, other): (&RegionHello, &RegionHello),
-) -> Result<u16, Refusal> {
+) -> Result<(), Refusal> {
     let (own, name, peer) = (&me.region, &other.region, stream.peer());
     let is_known = local
         .config()
@@ -133,14 +132,13 @@ fn check(
             "the certificate is of another region, or was revoked",
         ));
     }
-    me.versions.agree(other.versions)
+    me.versions.agree(other.versions).map(drop)
 }
 
 /// One connection of another region.
 struct Guest {
     local: Arc<LocalRegion>,
     region: String,
-    version: u16,
     origin: Origin,
     responses: mpsc::UnboundedSender<RegionResponse>,
     requests: Arc<Semaphore>,
@@ -152,15 +150,14 @@ struct Guest {
 async fn serve(
     local: Arc<LocalRegion>,
     (stream, decoder): (Stream, Decoder),
-    (region, version): (String, u16),
+    region: String,
     from: SocketAddr,
 ) {
     let (security, peer) = (Arc::clone(&local.context().config.security), stream.peer());
     let origin = Origin { from: Some(from), certificate: peer.as_ref().map(|peer| peer.digest) };
     let (responses, queue) = mpsc::unbounded_channel();
     let (requests, is_open) = (Arc::new(Semaphore::new(REQUESTS_MAX)), Arc::new(AtomicBool::new(true)));
-    let mut guest =
-        Guest { local, region, version, origin, responses, requests, callers: BTreeMap::new(), is_open };
+    let mut guest = Guest { local, region, origin, responses, requests, callers: BTreeMap::new(), is_open };
     let (read, write) = tokio::io::split(stream);
     tokio::select! {
         _ended = guest.read(read, decoder) => {}
@@ -278,12 +275,8 @@ impl Guest {
     /// Has the leader of a shard answer a request.
     fn pass_on(&self, id: u64, (shard, task, within): (u32, Task, Duration), slot: OwnedSemaphorePermit) {
         let (answered, responses) = (self.local.ask(shard, task, within), self.responses.clone());
-        let takes_starts = self.version >= VERSION_OF_START_CHECKS;
         spawn_until(&self.local.stop, async move {
             let reply = match answered.await {
-                Ok(RoutesReply::Region(RegionReply::VotedAfterStart((report, _)))) if !takes_starts => {
-                    RegionReply::Voted(report)
-                }
                 Ok(RoutesReply::Region(reply)) => reply,
                 Ok(RoutesReply::Batch(batch)) => RegionReply::Batch(batch),
                 other => RegionReply::Refused(other.err().unwrap_or_else(unexpected_reply)),

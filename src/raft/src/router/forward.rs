@@ -21,7 +21,6 @@ use hapax_core::command::FORMAT;
 use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, Request, TraceParent};
 use hapax_wire::ids::NodeId;
 use hapax_wire::peer::{Forward, Forwarded, ForwardedAnswer};
-use hapax_wire::version::{VERSION_OF_TRACE_STATES, VERSION_OF_TRACES, format_of};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -188,19 +187,16 @@ fn send(
     }
 }
 
-/// What the other node gets; with traces and origins if it can read them.
+/// What the other node gets, in the command format that it reads.
 fn body(calls: &[Out], format: Option<u8>) -> Forward {
-    let has_context = format >= Some(format_of(VERSION_OF_TRACES));
-    let has_states = format >= Some(format_of(VERSION_OF_TRACE_STATES));
     let now = Instant::now();
     let forwarded = |(id, out): (u64, &Out)| {
         let left = out.deadline.saturating_duration_since(now);
         let deadline_ms = u32::try_from(left.as_millis()).unwrap_or(u32::MAX);
         let request = out.request.in_format(format.unwrap_or(FORMAT)).into_owned();
-        let trace = out.trace.filter(|_| has_context);
-        let call = hapax_wire::client::Call { id, deadline_ms, request, trace };
-        let from = out.caller.origin().from.filter(|_| has_context).map(|from| from.ip());
-        let trace_state = out.caller.trace_state().filter(|_| has_states).map(str::to_owned);
+        let call = hapax_wire::client::Call { id, deadline_ms, request, trace: out.trace };
+        let from = out.caller.origin().from.map(|from| from.ip());
+        let trace_state = out.caller.trace_state().map(str::to_owned);
         Forwarded { call, principal: out.caller.principal().clone(), from, trace_state }
     };
     Forward { hops: 0, calls: (0..).zip(calls).map(forwarded).collect(), malformed: Vec::new() }

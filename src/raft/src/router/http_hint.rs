@@ -7,7 +7,6 @@ use crate::router::Router;
 use hapax_host::stop::Stopping;
 use hapax_wire::ids::NodeId;
 use hapax_wire::peer::{HttpAsk, HttpReply, PeerBody};
-use hapax_wire::version::VERSION_OF_HTTP_HINTS;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -61,7 +60,7 @@ async fn find(router: &Router) -> Option<Arc<str>> {
     let leaders: Vec<_> = context.map.now().slices().map(|it| router.shown_leader(it.shard())).collect();
     let node = majority(leaders.into_iter())?;
     // This node has no link to itself.
-    let link = context.links.get(node).filter(|link| link.speaks(VERSION_OF_HTTP_HINTS))?;
+    let link = context.links.get(node)?;
     match link.ask(HttpAsk, 16, HINT_INTERVAL).await {
         Ok(PeerBody::HttpReply(HttpReply { addr })) if !addr.is_empty() => Some(addr.into()),
         _ => None,

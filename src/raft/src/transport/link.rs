@@ -20,7 +20,7 @@ use hapax_wire::peer::{
     AppendOutcome, Beat, Beats, Channel, FollowsAsk, FollowsOf, ForwardCancel, ForwardReplies, MapReply,
     PeerBody, PeerFrame,
 };
-use hapax_wire::version::{VERSION_OF_MAPS, Versions, format_of};
+use hapax_wire::version::{Versions, format_of};
 use parking_lot::{Mutex, RwLock};
 use std::collections::HashMap;
 use std::io;
@@ -445,12 +445,12 @@ impl LinkTask {
         let found = NodeId::from_u64(welcome.node);
         if found != self.peer {
             self.boot_records.set_unreachable(self.peer);
-            self.send_map(&mut stream, welcome.version).await;
+            self.send_map(&mut stream).await;
             return Err(HandshakeError::WrongNode { expected: self.peer, found }.into());
         }
         // A link can outlive its peer's membership. What a removed node knows must not stop a cluster that was recovered without it.
         if self.map.read().as_ref().is_some_and(|map| map.node(self.peer).is_none()) {
-            self.send_map(&mut stream, welcome.version).await;
+            self.send_map(&mut stream).await;
             return Err(GreetError::Refused("it was removed from the cluster".to_owned()).into());
         }
         let spoken = self.me.versions.at_level(self.map.read().as_ref().map(|map| map.level));
@@ -470,7 +470,7 @@ impl LinkTask {
         let record_id = greeted.map_err(|_| HandshakeError::Timeout)??;
         // The peer's own map may be so old that it has no link to this node.
         if self.map.read().as_ref().is_some_and(|map| map.version > 1) {
-            self.send_map(&mut stream, welcome.version).await;
+            self.send_map(&mut stream).await;
         }
         self.version.store(welcome.version, Ordering::Relaxed);
         Ok((stream, decoder, record_id))
@@ -478,12 +478,12 @@ impl LinkTask {
 
     /// Sends the map unasked. A node that answers instead of the expected one may have lost its disk, and be about to found
     /// a second cluster. A process that may be a copy sends nothing: its map may never have been published.
-    async fn send_map(&self, stream: &mut Stream, version: u16) {
+    async fn send_map(&self, stream: &mut Stream) {
         if self.boot_records.may_be_copy() {
             return;
         }
         let map = self.map.read().as_ref().and_then(|map| map.to_bytes().ok());
-        let Some(map) = map.filter(|_| version >= VERSION_OF_MAPS) else { return };
+        let Some(map) = map else { return };
         let mut out = BytesMut::new();
         let body = MapReply { map: Some(map.into()) }.into();
         if (PeerFrame { rpc: 0, body }).put(&mut out).is_ok() {

@@ -8,7 +8,7 @@ use crate::transport::transfers::Transfers;
 use hapax_core::command::FORMAT;
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::{Map, MapNode, Standing};
-use hapax_wire::version::{VERSION_OF_MAPS, VERSION_OLDEST, format_of};
+use hapax_wire::version::{VERSION_OLDEST, format_of};
 use parking_lot::RwLock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -90,14 +90,8 @@ impl Links {
         }
     }
 
-    /// Whether this or a connected node speaks a version that does not follow changes of the map. One that is away must not
-    /// block its own replacement; if it returns, the level of the map keeps it out.
-    #[must_use]
-    pub fn has_old_node(&self) -> bool {
-        !self.all_connected_speak(VERSION_OF_MAPS)
-    }
-
-    /// Whether this node and all connected ones speak a version.
+    /// Whether this node and all connected ones speak a version. One that is away must not block a change of the map; if it returns,
+    /// the map's level keeps it out.
     #[must_use]
     pub fn all_connected_speak(&self, version: u16) -> bool {
         self.me.versions.max >= version && self.all().iter().all(|link| !link.is_up() || link.speaks(version))

@@ -11,7 +11,6 @@ use hapax_core::split::Phase;
 use hapax_core::{Address, Ask, ErrorCode, Payload, Reply, StateKind};
 use hapax_raft::backup::export::Export;
 use hapax_wire::map::ShardsUpdate;
-use hapax_wire::version::VERSION;
 use std::time::Duration;
 
 pub(crate) const EDIT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -159,7 +158,7 @@ async fn callers_of_one_node_see_no_error_and_keep_their_order() {
     order(cluster, 0, 8).await;
     tokio::join!(join_all(pays), grown(cluster, 8));
 
-    let refusal = Export::begin(cluster.node(0).node.router(), 0, VERSION).await.err().unwrap();
+    let refusal = Export::begin(cluster.node(0).node.router(), 0).await.err().unwrap();
     assert_eq!(refusal.code, ErrorCode::Version, "a backup of the founding shard would have an eighth");
 }
 

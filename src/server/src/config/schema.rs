@@ -118,10 +118,8 @@ pub struct ClusterSection {
     /// it is busy, which is faster; but then the loss of that node interrupts all shards.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spread_leaders: bool,
-    /// The node speaks at most this version of the protocol between nodes, from 2 to the newest, which is the default.
-    /// Set it during an upgrade, so that the cluster does nothing that the previous program could not follow. With any
-    /// version up to 4, the records also stay in a format that 0.2.0 reads, and get no windows. Version 2
-    /// cannot be combined with `join`.
+    /// The node speaks at most this version of the protocol between nodes, from 5 to the newest, which is the default.
+    /// Set it during an upgrade, so that the cluster does nothing that the previous program could not follow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protocol_version: Option<u16>,
 }

@@ -207,10 +207,9 @@ impl Service for Front {
     async fn admin(
         &self,
         request: AdminRequest,
-        version: u16,
         export: &mut Option<Export>,
         caller: &Caller,
     ) -> Result<AdminReply, Refusal> {
-        self.service()?.admin(request, version, export, caller).await
+        self.service()?.admin(request, export, caller).await
     }
 }

@@ -12,7 +12,6 @@ use hapax_store::identity::{DataDir, Expected, IdentityError};
 use hapax_store::log::{Log, LogConfig, LogError, LogWriter};
 use hapax_store::records::{RecordStore, WindowConfig};
 use hapax_wire::ids::NodeId;
-use hapax_wire::version::VERSION_BEFORE_WINDOWS;
 use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
@@ -87,20 +86,6 @@ impl Storage {
 fn windows(config: &Config, world: &World, dir: &mut DataDir) -> anyhow::Result<Option<WindowConfig>> {
     if config.storage.engine != Engine::Fjall || world.engine.is_some() {
         return Ok(None);
-    }
-
-    let is_held = config.cluster.protocol_version.is_some_and(|version| version <= VERSION_BEFORE_WINDOWS);
-    if is_held && !dir.has_windows() {
-        tracing::warn!(
-            "this node is held: cluster.protocol_version keeps the records in the format of 0.2.0, which is larger and \
-             slows down as it grows; remove it once you will not roll back"
-        );
-        return Ok(None);
-    }
-    if is_held {
-        tracing::warn!(
-            "cluster.protocol_version is set, but this node has run without it: 0.2.0 cannot read its data"
-        );
     }
 
     match dir.allow_windows(world.disk.as_ref()) {

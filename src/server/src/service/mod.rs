@@ -75,12 +75,10 @@ pub trait Service: Send + Sync + 'static {
     {
         std::future::ready(Err(Refusal::definite(ErrorCode::Invalid, "this service has no reports")))
     }
-    /// Carries out a step of a backup or a recovery. The caller is already authorised; `version` and `export` are
-    /// those of its connection.
+    /// Carries out a step of a backup or a recovery. The caller is already authorised; `export` is that of its connection.
     fn admin(
         &self,
         request: AdminRequest,
-        version: u16,
         export: &mut Option<Export>,
         caller: &Caller,
     ) -> impl Future<Output = Result<AdminReply, Refusal>> + Send

@@ -156,14 +156,13 @@ impl Service for NodeService {
     async fn admin(
         &self,
         request: AdminRequest,
-        version: u16,
         export: &mut Option<Export>,
         caller: &Caller,
     ) -> Result<AdminReply, Refusal> {
         // The parts of an export belong to the line that began it.
         let is_logged = !matches!(request, AdminRequest::NextPart);
         let Some(audit) = self.audit.as_ref().filter(|_| is_logged) else {
-            return carry_out(&self.node, request, version, export).await;
+            return carry_out(&self.node, request, export).await;
         };
         let entry = Entry::admin(caller.principal(), caller.origin(), request);
         match request {
@@ -171,7 +170,7 @@ impl Service for NodeService {
             AdminRequest::Inventory | AdminRequest::Halted => audit.note(entry.clone()),
             _ => audit.first(vec![entry.clone()]).await?,
         }
-        let reply = carry_out(&self.node, request, version, export).await;
+        let reply = carry_out(&self.node, request, export).await;
         audit.note(Entry::accepted(entry, reply.as_ref().err()));
         reply
     }
@@ -257,13 +256,12 @@ async fn policy_details(node: &Node, changes: &[Change]) -> Vec<String> {
 async fn carry_out(
     node: &Node,
     request: AdminRequest,
-    version: u16,
     export: &mut Option<Export>,
 ) -> Result<AdminReply, Refusal> {
     let inventory = || recovery::inventory(node.replicas()).map_err(|error| refusal_of(&error.into()));
     match (request, export) {
         (AdminRequest::Export(shard), export) => {
-            export.insert(Export::begin(node.router(), shard, version).await?).next().await
+            export.insert(Export::begin(node.router(), shard).await?).next().await
         }
         (AdminRequest::NextPart, Some(export)) => export.next().await,
         (AdminRequest::NextPart, None) => {

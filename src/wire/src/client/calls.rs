@@ -19,7 +19,7 @@ pub struct Call {
     pub deadline_ms: u32,
     /// The request.
     pub request: Request,
-    /// The caller's trace; only for a node that speaks [`crate::version::VERSION_OF_TRACES`].
+    /// The caller's trace.
     pub trace: Option<TraceParent>,
 }
 

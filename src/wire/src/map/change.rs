@@ -7,7 +7,6 @@ use super::{
     Map, MapError, MapNode, Member, PackedPolicies, Row, Seed, SettingsUpdate, Site, Standing, rule,
 };
 use crate::ids::{NodeId, ReplicaId};
-use crate::version::VERSION_OF_MAPS;
 use bincode::de::{Decode, Decoder};
 use bincode::enc::{Encode, Encoder};
 use bincode::error::{DecodeError, EncodeError};
@@ -249,8 +248,7 @@ impl Map {
         if next == (Self { version: next.version, ..self.clone() }) {
             return Ok(None);
         }
-        // A program that does not follow the map would serve by a layout that no longer holds.
-        next.level = next.level.max(VERSION_OF_MAPS);
+        next.level = next.level.max(super::LEVEL_CHANGED);
         next.check()?;
         next.to_bytes()?;
         Ok(Some(next))

@@ -6,10 +6,9 @@
 use super::recovery::INCARNATIONS_SKIPPED;
 use super::{Lineage, Map, MapError, Member, Row, Seed, rule};
 use crate::ids::{NodeId, ReplicaId};
-use crate::version::{VERSION_OF_REGIONS, VERSION_OF_SPLITS};
 use bincode::{Decode, Encode};
 use hapax_core::split::{Attempt, Order, Place, Slice};
-use hapax_core::{Address, META_SHARD, WallTime, limits, tagged};
+use hapax_core::{Address, WallTime, limits, tagged};
 
 /// What a map has once a split was ordered. The encoding is frozen.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -292,18 +291,6 @@ impl Map {
         (self.shards()..limits::SHARDS).contains(&shard) && self.growth().is_some_and(is_known)
     }
 
-    /// The map for programs that know no splits: only the rows of the founding, at a level that they read.
-    #[must_use]
-    pub fn as_founded(&self) -> Self {
-        let mut map = self.clone();
-        map.rows.retain(|row| row.shard < self.founded_shards() || row.shard == META_SHARD);
-        if self.growth().is_some() {
-            map.level = VERSION_OF_REGIONS;
-        }
-        map.set_growth(None);
-        map
-    }
-
     /// The map after this change; none if it changes nothing.
     ///
     /// # Errors
@@ -313,7 +300,7 @@ impl Map {
         let before = self.growth().unwrap_or(&unsplit);
         let mut growth = before.clone();
         let mut next =
-            Self { version: self.version + 1, level: self.level.max(VERSION_OF_SPLITS), ..self.clone() };
+            Self { version: self.version + 1, level: self.level.max(super::LEVEL_OF_SPLITS), ..self.clone() };
 
         match change {
             SplitChange::Set(update) => {
@@ -453,9 +440,6 @@ mod tests {
             change(&mut map, SplitChange::Reached(attempt, Done));
         }
         assert_eq!(start(&mut map).child(), Slice::new(6, 12).unwrap());
-
-        let released = Map { version: 1, level: 1, ..map.as_founded() };
-        assert_eq!(released.to_bytes(), founded(3).to_bytes());
     }
 
     #[test]

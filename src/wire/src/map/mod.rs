@@ -32,6 +32,12 @@ const CONFIG: Configuration<LittleEndian, Varint, Limit<{ 16 * MAP_BYTES_MAX }>>
     bincode::config::standard().with_limit::<{ 16 * MAP_BYTES_MAX }>();
 /// The level of a map that has never changed.
 const LEVEL_FIRST: u16 = 1;
+/// That of a map that has changed. Every release must derive the same bytes from a change, so these stay below the oldest version.
+const LEVEL_CHANGED: u16 = 3;
+/// That of a map whose policies have fields for regions.
+const LEVEL_OF_REGIONS: u16 = 4;
+/// That of a map in which a split was ordered.
+const LEVEL_OF_SPLITS: u16 = 5;
 /// The first byte of the encoding of a map with losses. They follow the body, and the splits if there are any.
 const FORMAT: u8 = 3;
 /// That of a map without losses. The splits follow the body.

@@ -107,9 +107,8 @@ impl Map {
                 "the policies have version {version}, not {replaces}: compare them again"
             )));
         }
-        // A node of an earlier version could not read this map.
         if has_fields_for_regions(&table.unpack()?) {
-            self.level = self.level.max(crate::version::VERSION_OF_REGIONS);
+            self.level = self.level.max(super::LEVEL_OF_REGIONS);
         }
         self.policies = Some(MapPolicies { version: version + 1, table: Some(table.clone()) });
         Ok(())

@@ -8,7 +8,6 @@ use super::growth::Growth;
 use super::{Map, MapError, MapNode, Member, Row, Standing, rule};
 use crate::ClusterId;
 use crate::ids::{NodeId, ReplicaId};
-use crate::version::{VERSION_OF_MAPS, VERSION_OF_SPLITS};
 use bincode::{Decode, Encode};
 use hapax_core::regions::Losses;
 use hapax_core::{META_SHARD, Token, WallTime, shard_name};
@@ -216,7 +215,7 @@ impl Map {
         next.rows.iter_mut().try_for_each(|row| row.begin_with(seed))?;
 
         if let Some(growth) = self.restored_growth(shards) {
-            next.level = next.level.max(VERSION_OF_SPLITS);
+            next.level = next.level.max(super::LEVEL_OF_SPLITS);
             next.set_growth(Some(growth));
         }
         next.check()?;
@@ -232,7 +231,7 @@ impl Map {
 
     fn beginning(&self, random: u64) -> Self {
         let version = self.version.saturating_add(VERSIONS_SKIPPED + random % (VERSIONS_SKIPPED / 2));
-        let level = self.level.max(VERSION_OF_MAPS);
+        let level = self.level.max(super::LEVEL_CHANGED);
         let mut next = Self { version, level, ..self.clone() };
         next.recoveries.push(version);
         // No report about an earlier row applies to these.

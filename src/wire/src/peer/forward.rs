@@ -28,11 +28,9 @@ pub struct Forwarded {
     pub call: Call,
     /// The client, as authenticated by the forwarding node.
     pub principal: Principal,
-    /// The client's address, as 16 bytes after the principal; only for a node that speaks
-    /// [`crate::version::VERSION_OF_TRACES`].
+    /// The client's address, as 16 bytes after the principal.
     pub from: Option<IpAddr>,
-    /// The `tracestate` of its request, after `from` and only with it; only for a node that speaks
-    /// [`crate::version::VERSION_OF_TRACE_STATES`].
+    /// The `tracestate` of its request, after `from` and only with it.
     pub trace_state: Option<String>,
 }
 

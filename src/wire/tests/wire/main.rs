@@ -6,7 +6,6 @@ mod frames;
 mod golden;
 mod hostile;
 mod negotiation;
-mod previous;
 mod regions;
 mod revisions;
 mod round_trip;

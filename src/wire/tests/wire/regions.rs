@@ -28,7 +28,6 @@ use hapax_wire::region::{
     Ballot, Cursor, Description, FeedBatch, FeedEnd, Join, Memberships, Pull, RegionAsk, RegionCall,
     RegionHello, RegionReply, RegionRequest, RegionResponse, Report, RequestBody, RouteRequest, Scan,
 };
-use hapax_wire::version::{VERSION_OF_MAPS, VERSION_OF_REGIONS};
 use hapax_wire::{ClusterId, Versions};
 use std::sync::Arc;
 
@@ -410,7 +409,7 @@ fn packed_bytes(table: &PolicyTable) -> Vec<u8> {
 fn policies_without_the_fields_for_gaps_keep_the_level() {
     let table = policies(Policy::default(), Policy { lease_ms: 5_000, ..Policy::default() });
     let map = map_with(&table);
-    assert_eq!(map.level, VERSION_OF_MAPS);
+    assert_eq!(map.level, 3);
     assert_eq!(map.policy_table(), Ok(Some(table)));
 }
 
@@ -423,7 +422,7 @@ fn a_field_for_gaps_raises_the_level_and_is_never_dropped_silently() {
     {
         let table = policies(default, rule);
         let map = map_with(&table);
-        assert_eq!(map.level, VERSION_OF_REGIONS);
+        assert_eq!(map.level, 4);
         assert_eq!(map.policy_table(), Ok(Some(table.clone())));
     }
 }

@@ -1,17 +1,15 @@
-//! The samples of revisions, imports, exports and marking claims, and what a client without them gets.
+//! The samples of revisions, imports, exports and marking claims.
 
-use crate::samples::{self, address, claim_ask, granted, outcome, view};
+use crate::samples::{address, claim_ask, granted, outcome, view};
 use hapax_core::portable::{
     ExportPage, PortableCompleted, PortableDoubt, PortableOpen, PortableRequest, PortableSpent, PortableState,
 };
 use hapax_core::reply::{Exists, Granted, InDoubtReply, InFlight, Mismatch, RevisionConflict, Superseded};
 use hapax_core::request::{ClaimAsk, ExportAsk, GiveUpAsk, ImportAsk, ListAsk};
-use hapax_core::view::{Page, Row};
 use hapax_core::{
     Ask, Fingerprint, Forms, Label, LogTime, Money, OutcomeClass, Portable, Reply, Revision, Revisions,
     StateKind, Token, View,
 };
-use hapax_wire::client::Answer;
 
 const AT: LogTime = LogTime(1_800_000_000_000);
 const REVISIONS: Revisions = Revisions { last: Revision::MAX, current: Some(7), floor: Some(300) };
@@ -104,22 +102,4 @@ fn mismatch(revision: bool) -> Reply {
 
 fn revised() -> View {
     View { revisions: Some(REVISIONS), imported: true, ..view() }
-}
-
-#[test]
-fn a_client_of_version_3_gets_a_plain_mismatch_and_plain_grants_and_views() {
-    let shadow = |reply| Reply::Granted(Granted { shadow_of: Some(Box::new(reply)), ..granted() });
-    let grant = |marked| Reply::Granted(Granted { marked, shadow_of: None, ..granted() });
-    let page = |view| Reply::Page(Page { rows: vec![Row { address: address(), view }], next: None });
-    for (new, old) in [
-        (mismatch(true), mismatch(false)),
-        (grant(true), grant(false)),
-        (shadow(mismatch(true)), shadow(mismatch(false))),
-        (Reply::State(Box::new(revised())), Reply::State(Box::new(view()))),
-        (page(revised()), page(view())),
-    ] {
-        let spoken = |version| (Answer { id: 7, answer: samples::answer(new.clone()) }).spoken_in(version);
-        assert_eq!(spoken(3).answer.reply, old);
-        assert_eq!(spoken(4).answer.reply, new);
-    }
 }

@@ -15,7 +15,6 @@ use hapax_server::node::{Restore, RestoreProgress};
 use hapax_wire::ClusterId;
 use hapax_wire::client::admin::AdminReply;
 use hapax_wire::map::Map;
-use hapax_wire::version::VERSION;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -74,7 +73,7 @@ impl Exports {
 
 async fn export(node: &Node, shard: u32, shards: u32) -> Option<Vec<u8>> {
     let number = Slice::new(shard, shards).ok()?.to_request(node.map().founded_shards());
-    let (mut export, mut bytes) = (Export::begin(node.router(), number, VERSION).await.ok()?, Vec::new());
+    let (mut export, mut bytes) = (Export::begin(node.router(), number).await.ok()?, Vec::new());
     while let AdminReply::Part(part) = export.next().await.ok()? {
         bytes.extend_from_slice(part.as_slice());
     }

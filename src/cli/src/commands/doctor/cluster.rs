@@ -70,7 +70,7 @@ impl Answers {
             ask_each(client, &addrs, &InitRequest::Survey),
             session.report::<ClusterState>(&Question::State)
         );
-        let report = |(_, reply)| if let Some(InitReply::Report(it)) = reply { Some(*it) } else { None };
+        let report = |(_, reply)| if let InitReply::Report(it) = reply { Some(*it) } else { None };
         let surveys = surveys.into_iter().map(|(addr, answer)| (addr, answer.map(report))).collect();
         let is_region = state.as_ref().is_ok_and(|it| it.regions.is_some() || it.regions_error.is_some());
         let (gaps, undated) = state.as_ref().ok().map(|it| (it.gaps.clone(), it.undated.clone())).unzip();
@@ -80,7 +80,7 @@ impl Answers {
             None
         };
         let figures = state.map(|state| state.nodes).map_err(|error| format!("{error:#}"));
-        let founding = session.founding().await.ok().flatten();
+        let founding = session.founding().await.ok();
         let map = client.map(Vec::new()).await.map_err(|error| error.text().to_owned());
         Ok(Self {
             cluster: client.cluster(),

@@ -20,8 +20,6 @@ pub(super) struct Findings {
     pub(super) own: Nodes,
     /// One node's report of the whole cluster, or why there is none.
     pub(super) state: Result<ClusterState, String>,
-    /// Whether the nodes are too old to have such a report, and so have no alarms either.
-    pub(super) is_older: bool,
 }
 
 impl Findings {
@@ -101,13 +99,12 @@ impl Findings {
                 reasons.clone_from(&state.reasons);
                 state.condition
             }
-            Err(_) if reasons.is_empty() && !self.is_older => {
+            Err(_) if reasons.is_empty() => {
                 return (
                     None,
                     vec!["all shards have a leader, but no node has reported its alarms".to_owned()],
                 );
             }
-            _ if reasons.is_empty() => Condition::Healthy,
             _ => Condition::Degraded,
         };
         (Some(condition), reasons)

@@ -1,7 +1,7 @@
 //! `hapax status`: the cluster's condition, nodes, shards, leaders, log positions, records.
 //!
 //! Contract: the exit status follows only from what each node says about itself. The report of the whole cluster adds figures,
-//! and the command works without it: against earlier versions, and without a cluster or a quorum.
+//! and the command works without it, as it must without a cluster or a quorum.
 
 mod findings;
 mod json;
@@ -52,13 +52,8 @@ impl StatusArgs {
                 Nodes::ask(session.client(), &config),
                 session.report(&Question::State)
             );
-            let code = state
-                .as_ref()
-                .err()
-                .and_then(|error| Some(error.downcast_ref::<hapax_client::Error>()?.code()));
-            let is_older = code == Some(hapax_client::ErrorCode::Version);
             let state = state.map_err(|error| format!("{error:#}"));
-            let found = Findings { reports, table: session.client().whole_table(), own, state, is_older };
+            let found = Findings { reports, table: session.client().whole_table(), own, state };
             if screen.json {
                 screen.json(&json::as_json(&found))?;
             } else {

@@ -13,8 +13,6 @@ use std::collections::BTreeSet;
 pub(crate) struct Nodes {
     /// By client address.
     answers: Vec<(String, Answer)>,
-    /// The addresses of nodes of an earlier version whose cluster shares no node with the table.
-    strangers: Vec<String>,
 }
 
 impl Nodes {
@@ -25,27 +23,17 @@ impl Nodes {
         let addrs: BTreeSet<String> = known.chain(client.seeds()).cloned().collect();
         let client = client.within(config.attempt_timeout);
         let answers = ask_each(&client, &Vec::from_iter(addrs), &InitRequest::Report).await;
-        let is_known = |id: u64| table.nodes.iter().any(|node| node.id == id);
-        let mut strangers = Vec::new();
-        for (addr, _) in answers.iter().filter(|(_, it)| matches!(it, Ok((it, None)) if !is_known(it.node))) {
-            let alone =
-                ClientConfig { seeds: vec![addr.clone()], timeout: config.attempt_timeout, ..config.clone() };
-            if Client::connect(alone).await.is_ok_and(|it| !it.table().nodes.iter().any(|it| is_known(it.id)))
-            {
-                strangers.push(addr.clone());
-            }
-        }
-        Self { answers, strangers }
+        Self { answers }
     }
 
     #[cfg(test)]
     pub(super) fn of(answers: Vec<(String, Answer)>) -> Self {
-        Self { answers, strangers: Vec::new() }
+        Self { answers }
     }
 
     fn answered(&self) -> impl Iterator<Item = (&str, &Welcome, Option<&Report>)> {
         self.answers.iter().filter_map(|(addr, answer)| match answer.as_ref().ok()? {
-            (welcome, Some(InitReply::Report(report))) => Some((addr.as_str(), welcome, Some(&**report))),
+            (welcome, InitReply::Report(report)) => Some((addr.as_str(), welcome, Some(&**report))),
             (welcome, _) => Some((addr.as_str(), welcome, None)),
         })
     }
@@ -56,7 +44,7 @@ impl Nodes {
         self.answered().filter_map(|(_, _, report)| report).filter(move |it| seen.insert(it.state.node))
     }
 
-    /// The report of a node; an earlier version has none.
+    /// The report of a node.
     pub(crate) fn report(&self, node: u64) -> Option<&Report> {
         self.reports().find(|report| report.state.node.as_u64() == node)
     }
@@ -88,9 +76,6 @@ impl Nodes {
                 list.concat()
             ));
         }
-        found.extend(
-            self.strangers.iter().map(|addr| format!("the nodes disagree: {addr} has another cluster")),
-        );
         let idle = self.reports().map(|report| &report.state).filter(|state| state.serving().is_none());
         found.extend(idle.map(|state| format!("{} at {} serves no calls", state.name, state.client_addr)));
         found

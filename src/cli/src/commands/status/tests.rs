@@ -48,15 +48,9 @@ fn table() -> ShardTable {
     ShardTable { version: 1, shards: vec![ShardEntry { shard: 0, leader: None, replicas }], nodes: vec![] }
 }
 
-/// What nodes answer that cannot report the whole cluster.
+/// What nodes answer while none reports the whole cluster.
 fn found(reports: &[NodeReport], own: Nodes) -> Findings {
-    Findings {
-        reports: reports.to_vec(),
-        table: table().into(),
-        own,
-        state: Err("too old".to_owned()),
-        is_older: true,
-    }
+    Findings { reports: reports.to_vec(), table: table().into(), own, state: Err("no quorum".to_owned()) }
 }
 
 fn sheet(found: &Findings) -> Sheet {
@@ -149,7 +143,7 @@ fn says(
         table_version: 1,
         limits: Limits::default(),
     };
-    (name, Ok((welcome, Some(InitReply::Report(Box::new(report))))))
+    (name, Ok((welcome, InitReply::Report(Box::new(report)))))
 }
 
 #[test]
@@ -236,14 +230,10 @@ fn without_a_report_of_the_cluster_its_figures_are_unknown() {
     let reports = [report("a", vec![ShardStatus { in_doubt: 0, ..shard(ShardRole::Leader, 3, 100) }])];
     let mut found = found(&reports, Nodes::default());
     let text = unwrapped(&sheet(&found));
-    assert!(
-        text.starts_with("healthy: 1 node, 1 shard the last 24 hours and the alarms are not known: too old")
-    );
+    assert!(text.starts_with("unknown: all shards have a leader, but"), "{text}");
+    assert!(text.contains("the last 24 hours and the alarms are not known: no quorum"), "{text}");
     assert!(text.contains("a up 1m 1 1 5 - - -"), "{text}");
     assert_eq!(as_json(&found)["state"], json!(null));
-
-    found.is_older = false;
-    assert!(unwrapped(&sheet(&found)).starts_with("unknown: all shards have a leader, but"));
     assert!(found.is_healthy(), "the exit status stays");
 
     found.state = Ok(ClusterState {

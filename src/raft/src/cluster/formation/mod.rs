@@ -36,7 +36,6 @@ use hapax_wire::founding::{NodeState, Stage};
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::{Map, MapError};
 use hapax_wire::peer::{BootReportAsk, Channel, MapAsk, PeerBody, PeerFrame};
-use hapax_wire::version::{VERSION_OF_MAPS, VERSION_OF_PASTS};
 use search::{Entry, name_of, search};
 use std::io;
 use std::path::Path;
@@ -227,7 +226,7 @@ pub async fn form(
             reporter.report(Progress::Waiting { missing: Vec::new() });
             let (entry, record) = search(peer_state, config, make_layout, &mut reporter).await?;
             record.save(disk, dir)?;
-            save_shared_tenants(peer_state, config, &entry, (disk, dir))?;
+            save_shared_tenants(config, &entry, (disk, dir))?;
             let map = match entry {
                 Entry::Founded(layout) => {
                     layout.save(disk, dir, config.cluster)?;
@@ -248,16 +247,14 @@ pub async fn form(
     Ok(map)
 }
 
-/// Notes the tenants that a founder must ask other regions about. A node that is held at an earlier protocol cannot ask.
+/// Notes the tenants that a founder must ask other regions about.
 fn save_shared_tenants(
-    peer_state: &PeerState,
     config: &NodeConfig,
     entry: &Entry,
     (disk, dir): (&dyn Disk, &Path),
 ) -> io::Result<()> {
     let is_founder = !matches!(entry, Entry::Joined(map) if map.version > 1);
-    let can_ask = peer_state.me().versions.max >= VERSION_OF_PASTS;
-    let Some(region) = config.region.as_ref().filter(|_| is_founder && can_ask) else { return Ok(()) };
+    let Some(region) = config.region.as_ref().filter(|_| is_founder) else { return Ok(()) };
 
     let shared =
         region.peers.iter().flat_map(|(name, peer)| peer.tenants.iter().map(|it| (name.clone(), it.clone())));
@@ -376,7 +373,7 @@ async fn newer_map(
 /// The map of the node at `addr`, if it answers and its cluster has ever changed.
 async fn changed_map(peer_state: &PeerState, own: &Map, addr: &str) -> Option<Blob> {
     let dialled = dial(addr, peer_state.me(), Channel::Control, PEER_STATE_TIMEOUT).await.ok();
-    let (mut stream, mut decoder, _) = dialled.filter(|(_, _, it)| it.version >= VERSION_OF_MAPS)?;
+    let (mut stream, mut decoder, _) = dialled?;
     let bytes = ask_map(&mut stream, &mut decoder).await?;
     // A node that was removed reports nothing: what it knows must not stop a cluster that was recovered without it.
     let is_next = |map: Map| map.version > own.version && map.node(peer_state.me().node).is_some();

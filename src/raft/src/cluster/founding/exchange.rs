@@ -11,14 +11,11 @@ use crate::transport::connection::{dial, request};
 use futures_util::future::join_all;
 use hapax_core::{ErrorCode, Refusal};
 use hapax_wire::Decoder;
-use hapax_wire::founding::{NodeState, Rank, Side, Stage, VERSION_OF_FOUNDINGS};
-use hapax_wire::ids::NodeId;
+use hapax_wire::founding::NodeState;
 use hapax_wire::map::Map;
 use hapax_wire::peer::{
-    Channel, FoundingAsk, FoundingReply, MapAsk, PeerBody, PeerFrame, PeerStatusAsk, PeerWelcome, Refused,
-    Roster, RosterAsk,
+    Channel, FoundingAsk, FoundingReply, PeerBody, PeerFrame, PeerWelcome, Refused, Roster, RosterAsk,
 };
-use hapax_wire::version::VERSION_OF_MAPS;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -118,71 +115,12 @@ pub(crate) async fn roster(peer_state: &PeerState, addr: &str) -> Result<Option<
 async fn ask(peer_state: &PeerState, addr: &str, within: Duration) -> Result<NodeState, String> {
     let (mut connection, welcome) = connect(peer_state, addr, within).await?;
     let own = state(peer_state).ok_or(OPENING)?;
-    // A node that is pinned to an earlier version knows the request. One that runs that version logs a warning, which the
-    // nodes of its own cluster spare it during an upgrade, unless they have something to report.
-    let is_spared = |side: &Side| {
-        welcome.version < VERSION_OF_FOUNDINGS
-            && peer_state.me().versions.max >= VERSION_OF_FOUNDINGS
-            && side.members.contains(&NodeId::from_u64(welcome.node))
-            && (side.rank.kept_ms, &side.yielded_to) == (0, &None)
-    };
-    let peer = if own.side.as_ref().is_some_and(is_spared) {
-        ask_earlier_version(peer_state, &mut connection, &welcome, addr).await?
-    } else {
-        match connection.ask(FoundingAsk { state: Box::new(own) }).await? {
-            PeerBody::FoundingReply(reply) if reply.state.node.as_u64() == welcome.node => *reply.state,
-            PeerBody::Refused(refused) if refused.refusal.code == ErrorCode::Invalid => {
-                ask_earlier_version(peer_state, &mut connection, &welcome, addr).await?
-            }
-            other => return Err(unexpected(other)),
-        }
+    let peer = match connection.ask(FoundingAsk { state: Box::new(own) }).await? {
+        PeerBody::FoundingReply(reply) if reply.state.node.as_u64() == welcome.node => *reply.state,
+        other => return Err(unexpected(other)),
     };
     peer_state.founding().observe(&peer);
     Ok(peer)
-}
-
-/// Puts the state of a peer together from the requests that it knows.
-async fn ask_earlier_version(
-    peer_state: &PeerState,
-    connection: &mut Connection,
-    welcome: &PeerWelcome,
-    addr: &str,
-) -> Result<NodeState, String> {
-    let node = NodeId::from_u64(welcome.node);
-    let mut state = NodeState {
-        node,
-        name: welcome.name.clone(),
-        peer_addr: addr.to_owned(),
-        client_addr: String::new(),
-        stage: Stage::Empty,
-        listed: Vec::new(),
-        joins: false,
-        permit: Vec::new(),
-        side: None,
-    };
-    let Some(roster) = connection.roster(peer_state).await? else { return Ok(state) };
-    let mut side = Side {
-        node,
-        rank: Rank::default(),
-        members: roster.nodes.iter().map(|node| NodeId::from_u64(node.id)).collect(),
-        recoveries: Vec::new(),
-        recovered_ms: 0,
-        has_quorum: false,
-        yielded_to: None,
-    };
-    if roster.version > 1 && welcome.version >= VERSION_OF_MAPS {
-        let bytes = match connection.ask(MapAsk { version: 1 }).await? {
-            PeerBody::MapReply(reply) => reply.map.ok_or("it withholds its map")?,
-            other => return Err(unexpected(other)),
-        };
-        side = Side::new(node, &Map::from_bytes(bytes.as_slice()).map_err(|error| error.to_string())?);
-    }
-    state.stage = Stage::Starting;
-    if let PeerBody::PeerStatus(reply) = connection.ask(PeerStatusAsk).await? {
-        state.stage = Stage::Running;
-        side.has_quorum = reply.status.shards.iter().any(|shard| shard.leader.is_some());
-    }
-    Ok(NodeState { side: Some(side), ..state })
 }
 
 fn unexpected(reply: PeerBody) -> String {

@@ -10,7 +10,6 @@ use crate::shard::context::Context;
 use hapax_host::env::aside;
 use hapax_host::stop::Stopping;
 use hapax_store::disk::Disk;
-use hapax_wire::founding::VERSION_OF_FOUNDINGS;
 use hapax_wire::ids::NodeId;
 use hapax_wire::peer::{FoundingAsk, PeerBody};
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,7 +64,7 @@ async fn ask_members(context: &Context, peer_state: &PeerState) {
     for turn in 0usize.. {
         sleep(ROUND_INTERVAL).await;
         let mut links = context.links.all();
-        links.retain(|link| link.is_up() && link.speaks(VERSION_OF_FOUNDINGS));
+        links.retain(|link| link.is_up());
         let (Some(link), Some(own)) = (links.get(turn % links.len().max(1)), state(peer_state)) else {
             continue;
         };

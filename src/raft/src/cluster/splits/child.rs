@@ -8,7 +8,6 @@ use hapax_core::split::{Attempt, SplitStep, SplitVerb};
 use hapax_core::{ErrorCode, Refusal};
 use hapax_store::codec::batch::BATCH_BYTES_MAX;
 use hapax_wire::peer::{PeerBody, SplitAsk, SplitReply, SplitTask};
-use hapax_wire::version::VERSION_OF_SPLITS;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -26,7 +25,7 @@ pub(super) async fn ask(
     }
 
     let node = router.leader_node(shard).ok_or_else(no_leader)?;
-    let link = router.context().links.get(node).filter(|link| link.speaks(VERSION_OF_SPLITS));
+    let link = router.context().links.get(node);
     let size = if step.is_some() { BATCH_BYTES_MAX } else { 64 };
     let ask =
         SplitAsk { attempt, task: step.map_or(SplitTask::Report, |it| SplitTask::Commit(Box::new(it))) };

@@ -7,7 +7,6 @@ use hapax_core::regions::{Duty, ShardRoute};
 use hapax_core::split::{self, Attempt};
 use hapax_wire::ids::NodeId;
 use hapax_wire::peer::{PeerBody, SplitAsk, SplitTask};
-use hapax_wire::version::VERSION_OF_SPLITS;
 use std::time::Duration;
 
 /// How long a node may take to confirm its map.
@@ -47,7 +46,7 @@ pub(super) async fn before_begin(
 }
 
 async fn has_map(context: &Context, node: NodeId, attempt: Attempt) -> bool {
-    let Some(link) = context.links.get(node).filter(|link| link.speaks(VERSION_OF_SPLITS)) else {
+    let Some(link) = context.links.get(node) else {
         return false;
     };
     let ask = SplitAsk { attempt, task: SplitTask::ConfirmMap };

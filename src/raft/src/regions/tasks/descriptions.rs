@@ -119,7 +119,7 @@ pub(super) async fn learn(
     coordinator: &Coordinator,
     entry: &Entry,
 ) -> Result<Option<PackedPolicies>, Refusal> {
-    let Some(description) = describe(coordinator, entry).await? else { return Ok(None) };
+    let description = describe(coordinator, entry).await?;
 
     // Rule 19.
     let format = description.format.min(coordinator.region.context().links.format());
@@ -135,7 +135,7 @@ pub(super) async fn learn_memories(coordinator: &Coordinator, entry: &Entry) -> 
     if is_home && theirs.generation == 0 {
         return Ok(());
     }
-    let Some(description) = describe(coordinator, entry).await? else { return Ok(()) };
+    let description = describe(coordinator, entry).await?;
 
     let now = region.now().after(route.settings.max_skew_ms);
     let end = is_home.then(|| theirs.gap(route.settings.max_skew_ms).end);
@@ -145,7 +145,7 @@ pub(super) async fn learn_memories(coordinator: &Coordinator, entry: &Entry) -> 
     saved.map_err(|error| unavailable(format!("the file `past` could not be saved: {error}")))
 }
 
-async fn describe(coordinator: &Coordinator, entry: &Entry) -> Result<Option<Description>, Refusal> {
+async fn describe(coordinator: &Coordinator, entry: &Entry) -> Result<Description, Refusal> {
     let route = entry.route();
     let other = route.region(entry.side().ok_or_else(unexpected_reply)?.other());
     coordinator.region.links_to(other, &route.prefix)?.votes.describe(&route.prefix, VOTE_TIMEOUT).await

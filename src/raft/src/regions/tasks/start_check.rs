@@ -6,7 +6,6 @@ use crate::regions::leaders::TASK_TIMEOUT;
 use crate::regions::local::LocalRegion;
 use hapax_core::META_SHARD;
 use hapax_wire::peer::routes::{RoutesReply, Task};
-use hapax_wire::version::VERSION_OF_START_CHECKS;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -33,13 +32,6 @@ pub(in crate::regions) async fn run(region: Arc<LocalRegion>) {
 }
 
 async fn ask(region: &Arc<LocalRegion>) -> Option<Vec<u64>> {
-    if !region.router.leads(META_SHARD) {
-        let link = region.context().links.get(region.router.leader_node(META_SHARD)?)?;
-        // A coordinator of an earlier version checks nothing.
-        if !link.speaks(VERSION_OF_START_CHECKS) {
-            return link.format().map(|_| Vec::new());
-        }
-    }
     match region.ask(META_SHARD, Task::Unchecked, TASK_TIMEOUT).await {
         Ok(RoutesReply::Unchecked(ids)) => Some(ids),
         _ => None,

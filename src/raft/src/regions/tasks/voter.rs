@@ -99,7 +99,7 @@ async fn join(coordinator: &Coordinator, from: &str, join: Join) -> Result<Regio
     // P13 of splits: an earlier release could not follow this region's feeds once it is the standby.
     if side.is_some() && coordinator.entry(id).is_none() && region.context().map.now().grows() {
         let home = region.links_to(from, &prefix)?.votes.describe(&prefix, JOIN_TIMEOUT / 2).await?;
-        if home.is_none_or(|it| it.format < hapax_core::split::FORMAT) {
+        if home.format < hapax_core::split::FORMAT {
             return Err(invalid(format!("its shards split: upgrade the region {from} first")));
         }
     }

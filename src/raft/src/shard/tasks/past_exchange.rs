@@ -12,7 +12,6 @@ use hapax_core::past::Past;
 use hapax_host::stop::Stopping;
 use hapax_wire::ids::NodeId;
 use hapax_wire::peer::{PastAsk, PastReply, PeerBody};
-use hapax_wire::version::VERSION_OF_PASTS;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -86,7 +85,7 @@ pub(crate) async fn spread(context: &Context) -> io::Result<()> {
 
 fn connected(context: &Context) -> Vec<Arc<PeerLink>> {
     let mut links = context.links.all();
-    links.retain(|link| link.is_up() && link.speaks(VERSION_OF_PASTS));
+    links.retain(|link| link.is_up());
     links
 }
 

@@ -52,8 +52,6 @@ pub(crate) fn of(replicas: &Replicas) -> Readiness {
     reasons.extend(lacking_voters(&map, (context.engine == "fjall").then_some(FJALL_REPLICAS_MAX)));
     for supervisor in replicas.supervisors() {
         let name = match supervisor.placement.shard {
-            // During an upgrade from a version without it, it has no quorum yet.
-            META_SHARD if context.links.has_old_node() => continue,
             META_SHARD => "the meta shard".to_owned(),
             shard if map.unopened(shard).is_some() => continue,
             shard => format!("shard {shard}"),

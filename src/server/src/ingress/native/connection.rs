@@ -16,12 +16,11 @@ use hapax_raft::base::client_usage::{Usage, Used};
 use hapax_raft::base::security::{Denied, Security, Stream};
 use hapax_raft::shard::serve::scheduler::refusals;
 use hapax_tls::Port;
-use hapax_wire::client::admin::{AdminAsk, AdminReply, AdminRequest};
+use hapax_wire::client::admin::{AdminAsk, AdminRequest};
 use hapax_wire::client::init::{InitAsk, InitReply, InitRequest};
 use hapax_wire::client::{CHANGES, Calls, InspectAsk, ToServer};
-use hapax_wire::founding::VERSION_OF_FOUNDINGS;
-use hapax_wire::map::{Change, Map, Standing};
-use hapax_wire::version::{VERSION_OF_GAPS, VERSION_OF_SPLITS};
+use hapax_wire::map::Change;
+use hapax_wire::version::VERSION_OF_GAPS;
 use hapax_wire::{Decoder, limits};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -82,7 +81,7 @@ pub(super) async fn run<S: Service>(
         watches: Arc::default(),
         map_asks: Arc::new(Semaphore::new(MAP_REQUESTS_MAX)),
     };
-    let write = writer::run(writing, &outbox, shared.service.as_ref(), version);
+    let write = writer::run(writing, &outbox, shared.service.as_ref());
     tokio::pin!(write);
     let end = tokio::select! {
         end = reader.run(&mut reading, phases) => Some(end),
@@ -115,11 +114,7 @@ async fn greet<S: Service>(stream: TcpStream, from: SocketAddr, shared: &Shared<
     let mut stream = encrypted(stream, from, shared).await?;
     let peer = stream.peer().map(Arc::new);
     let origin = Origin { from: Some(from), certificate: peer.as_ref().map(|peer| peer.digest) };
-    // An earlier client cannot ask whether the node serves, and would stay with one that does not.
-    let table_version = |version| match shared.service.identity().unavailable {
-        Some(why) if version < VERSION_OF_FOUNDINGS => Err(Refusal::definite(ErrorCode::Unavailable, why)),
-        _ => Ok(shared.service.table().version),
-    };
+    let table_version = || shared.service.table().version;
     let enter = |caller: &Identified| enter(shared, caller);
     let accepted =
         handshake::greet(&mut stream, (Some(from), peer.as_ref()), &shared.settings, table_version, enter)
@@ -330,10 +325,6 @@ impl<S: Service> Reader<'_, S> {
                         let text = "only the cluster itself makes such a change";
                         self.refuse(ask.id, Refusal::definite(ErrorCode::Invalid, text));
                     }
-                    Ok(()) if self.would_drain_unseen(&ask.changes) => {
-                        let text = "the shards have split, and this program sees only some of a node's replicas: use a newer `hapax`";
-                        self.refuse(ask.id, Refusal::definite(ErrorCode::Version, text));
-                    }
                     Ok(()) => self.change_map(ask.id, is_admin, |it| it.map(ask.changes, &self.caller)),
                     Err(refusal) => self.deny(ask.id, refusal),
                 }
@@ -357,13 +348,6 @@ impl<S: Service> Reader<'_, S> {
             }
         }
         Ok(())
-    }
-
-    /// Whether a program that knows no splits would wait for a node to be empty, and then call it safe to stop.
-    fn would_drain_unseen(&self, changes: &[Change]) -> bool {
-        self.version < VERSION_OF_SPLITS
-            && changes.iter().any(|it| matches!(it, Change::Stand { standing: Standing::Drains, .. }))
-            && self.shared.service.child_table().is_some()
     }
 
     fn deny(&self, id: u64, refusal: Refusal) {
@@ -395,7 +379,6 @@ impl<S: Service> Reader<'_, S> {
         };
         let (service, caller) = (Arc::clone(&self.shared.service), Arc::clone(&self.caller));
         let (outbox, security) = (Arc::clone(&self.outbox), Arc::clone(&self.shared.settings.security));
-        let (version, knows_splits) = (self.version, self.version >= VERSION_OF_SPLITS);
         hapax_host::task::spawn(async move {
             let deadline = Instant::now() + EXPORT_PART_TIMEOUT;
             while matches!(request, AdminRequest::NextPart) && within_rate(&security, &caller, 1) == 0 {
@@ -406,11 +389,11 @@ impl<S: Service> Reader<'_, S> {
                 }
                 tokio::time::sleep(EXPORT_PART_BACKOFF).await;
             }
-            let reply = service.admin(request, version, &mut export, &caller).await;
+            let reply = service.admin(request, &mut export, &caller).await;
             // Before the reply, which the next request follows at once.
             drop(export);
             outbox.put(match reply {
-                Ok(reply) => Item::Admin(id, if knows_splits { reply } else { before_splits(reply) }),
+                Ok(reply) => Item::Admin(id, reply),
                 Err(refusal) => Item::Answer(id, Answer::refused(refusal)),
             });
         });
@@ -480,13 +463,11 @@ impl<S: Service> Reader<'_, S> {
                 .refuse(id, Refusal::definite(ErrorCode::Overloaded, "too many requests for the map"));
         };
         let changed = change(&self.shared.service);
-        let knows_splits = self.version >= VERSION_OF_SPLITS;
         let knows_gaps = self.version >= VERSION_OF_GAPS;
         let outbox = Arc::clone(&self.outbox);
         hapax_host::task::spawn(async move {
             let changed = changed.await.map(|map| if is_admin { map } else { map.withhold_policies() });
             let changed = changed.map(|map| if knows_gaps { map } else { map.before_gaps() });
-            let changed = changed.map(|map| if knows_splits { map } else { map.as_founded() });
             let changed = changed.and_then(|map| match map.to_bytes() {
                 Ok(bytes) => Ok(bytes.into()),
                 Err(error) => Err(Refusal::definite(ErrorCode::TooLarge, error.to_string())),
@@ -551,16 +532,4 @@ impl<S: Service> Reader<'_, S> {
         self.shared.in_flight.fetch_add(calls.len(), Ordering::AcqRel);
         self.shared.service.submit(std::mem::take(calls), &self.caller);
     }
-}
-
-/// Puts the map of a reply into the format of earlier releases, if that leaves no shard out.
-fn before_splits(mut reply: AdminReply) -> AdminReply {
-    if let AdminReply::Inventory(inventory) = &mut reply
-        && let Ok(map) = Map::from_bytes(inventory.map.as_slice())
-        && !map.grows()
-        && let Ok(bytes) = map.as_founded().to_bytes()
-    {
-        inventory.map = bytes.into();
-    }
-    reply
 }

@@ -43,13 +43,12 @@ pub(super) struct Accepted<P> {
     pub(super) slot: P,
 }
 
-/// Reads the hello and replies. `enter` reserves a slot for the client, or refuses it; `table_version` may refuse
-/// its protocol version.
+/// Reads the hello and replies. `enter` reserves a slot for the client, or refuses it.
 pub(super) async fn greet<T: AsyncRead + AsyncWrite + Unpin, P>(
     stream: &mut T,
     (from, peer): (Option<SocketAddr>, Option<&Arc<Peer>>),
     settings: &Settings,
-    table_version: impl FnOnce(u16) -> Result<u64, Refusal>,
+    table_version: impl FnOnce() -> u64,
     enter: impl FnOnce(&Identified) -> Result<P, Refusal>,
 ) -> Result<Accepted<P>, NoHandshake> {
     let mut decoder = Decoder::new(limits::HANDSHAKE_BYTES);
@@ -64,7 +63,7 @@ pub(super) async fn greet<T: AsyncRead + AsyncWrite + Unpin, P>(
             cluster: settings.cluster,
             node: settings.node,
             node_name: settings.node_name.clone(),
-            table_version: table_version(version).map_err(NoHandshake::Refused)?,
+            table_version: table_version(),
             limits: Limits {
                 in_flight: u32::try_from(settings.calls_per_connection).unwrap_or(u32::MAX),
                 ..Limits::default()

@@ -8,7 +8,6 @@ use hapax_core::Reply;
 use hapax_raft::transport::connection::write_out;
 use hapax_wire::Message as _;
 use hapax_wire::client::{AdminAnswer, Answer, InitAnswer, InspectAnswer, MapIs, Pong, Status, Table};
-use hapax_wire::version::VERSION_OF_SPLITS;
 use std::time::Duration;
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 
@@ -19,13 +18,8 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time limit for sending the reason for closing.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Writes until the connection ends, in the negotiated protocol version.
-pub(super) async fn run<S: Service>(
-    mut out: impl AsyncWrite + Unpin,
-    outbox: &Outbox,
-    service: &S,
-    version: u16,
-) {
+/// Writes until the connection ends.
+pub(super) async fn run<S: Service>(mut out: impl AsyncWrite + Unpin, outbox: &Outbox, service: &S) {
     let mut buffer = BytesMut::new();
     let mut tables = service.table_changes();
     loop {
@@ -38,7 +32,7 @@ pub(super) async fn run<S: Service>(
             Next::End(end) => return finish(&mut out, end).await,
         };
         for item in items {
-            encode(item, service, version, &mut buffer);
+            encode(item, service, &mut buffer);
             if buffer.len() >= WRITE_BYTES && !write(&mut out, &mut buffer).await {
                 return outbox.end(End::Gone);
             }
@@ -71,17 +65,17 @@ async fn finish(out: &mut (impl AsyncWrite + Unpin), end: End) {
 }
 
 /// Appends one frame. A reply that fits into no frame is replaced by an error.
-fn encode<S: Service>(item: Item, service: &S, version: u16, buffer: &mut BytesMut) {
+fn encode<S: Service>(item: Item, service: &S, buffer: &mut BytesMut) {
     let put = match item {
         Item::Answer(id, answer) => {
             let witness = answer.witness;
-            (Answer { id, answer }).spoken_in(version).put(buffer).or_else(|fault| {
+            (Answer { id, answer }).put(buffer).or_else(|fault| {
                 let reply = Reply::Error(fault.refusal());
                 (Answer { id, answer: hapax_core::Answer { reply, witness } }).put(buffer)
             })
         }
         Item::Table(id) => {
-            let children = service.child_table().filter(|_| version >= VERSION_OF_SPLITS);
+            let children = service.child_table();
             children
                 .map_or(Ok(()), |it| it.put(buffer))
                 .and((Table { id, table: service.table() }).put(buffer))

@@ -9,7 +9,6 @@ use super::peers::{ask_others, ask_peer};
 use crate::telemetry::traffic::{Candidates, LabelList, next_labels};
 use hapax_raft::node::Node;
 use hapax_wire::ids::NodeId;
-use hapax_wire::version::VERSION_OF_INSPECTION;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -72,15 +71,8 @@ impl Hub {
     }
 }
 
-/// The node that makes the list. While a node of an earlier protocol leads shard 0, it is the first of those that can.
+/// The node that makes the list.
 fn maker(node: &Node) -> Option<NodeId> {
-    let (me, links) = (node.context().config.node, &node.context().links);
     let leader = node.router().shown_leader(0)?;
-    match links.get(leader) {
-        Some(link) if link.is_up() && !link.speaks(VERSION_OF_INSPECTION) => {
-            let able = links.all().into_iter().filter(|it| it.is_up() && it.speaks(VERSION_OF_INSPECTION));
-            able.map(|link| link.peer()).chain([me]).min()
-        }
-        _ => (leader != me || node.leads(0)).then_some(leader),
-    }
+    (leader != node.context().config.node || node.leads(0)).then_some(leader)
 }

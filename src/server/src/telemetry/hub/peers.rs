@@ -13,7 +13,6 @@ use hapax_wire::ids::NodeId;
 use hapax_wire::map::{Map, MapNode};
 use hapax_wire::peer::{PeerBody, PeerStatusAsk, TelemetryAsk};
 use hapax_wire::status::NodeStatus;
-use hapax_wire::version::VERSION_OF_INSPECTION;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +30,6 @@ const FRAME_BYTES: usize = 64;
 pub(crate) enum Absence {
     Silent,
     Late,
-    Older,
     Refused(String),
 }
 
@@ -41,7 +39,6 @@ impl Absence {
         match self {
             Self::Silent => "is silent".to_owned(),
             Self::Late => "did not answer in time".to_owned(),
-            Self::Older => "speaks an earlier protocol, which has no reports".to_owned(),
             Self::Refused(why) => format!("does not report: {}", quote(why)),
         }
     }
@@ -80,9 +77,6 @@ pub(super) async fn ask_peer<T: DeserializeOwned>(
     ask: &Ask,
 ) -> Result<T, Absence> {
     let link = node.context().links.get(peer).filter(|link| link.is_up()).ok_or(Absence::Silent)?;
-    if !link.speaks(VERSION_OF_INSPECTION) {
-        return Err(Absence::Older);
-    }
     let question = serde_json::to_vec(ask).map_err(|error| Absence::Refused(error.to_string()))?;
     let size = FRAME_BYTES + question.len();
     match link.ask(TelemetryAsk { question: question.into() }, size, time_for(ask)).await {

@@ -175,7 +175,6 @@ fn node_row(node: &MapNode, heard: &Heard, leaders: &Leaders<'_>) -> NodeRow {
         state: match &heard.part {
             Ok(part) if part.not_ready.is_none() => NodeState::Up,
             Ok(_) | Err(Absence::Refused(_)) => NodeState::NotReady,
-            Err(Absence::Older) if status.is_some() => NodeState::Older,
             Err(_) => NodeState::Silent,
         },
         software: status.map(|it| it.software.clone()),

@@ -135,10 +135,10 @@ fn a_shard_that_two_nodes_believe_to_lead_counts_once() {
 }
 
 #[test]
-fn a_node_of_an_earlier_protocol_still_leads_its_shards() {
-    let older = Heard { part: Err(Absence::Older), ..heard(2, &[(1, 1, 4)]) };
-    let state = state_of(&[heard(1, &[(0, 1, 0)]), older, heard(3, &[])]);
-    assert_eq!((state.condition, state.nodes[1].state), (Condition::Degraded, NodeState::Older));
+fn a_node_that_does_not_report_still_leads_its_shards() {
+    let refusing = Heard { part: Err(Absence::Refused("busy".to_owned())), ..heard(2, &[(1, 1, 4)]) };
+    let state = state_of(&[heard(1, &[(0, 1, 0)]), refusing, heard(3, &[])]);
+    assert_eq!((state.condition, state.nodes[1].state), (Condition::Degraded, NodeState::NotReady));
     assert_eq!((state.missing[0].node.as_str(), state.reasons[1].as_str()), ("node-2", "4 claims in doubt"));
 }
 

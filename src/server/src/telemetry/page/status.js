@@ -32,7 +32,7 @@ function sparkline(minutes) {
 // Sections
 
 const NODE_STATES = new Map([
-  ["up", ["up", "good"]], ["not_ready", ["not ready", "warn"]], ["silent", ["silent", "bad"]], ["older", ["older version", "idle"]],
+  ["up", ["up", "good"]], ["not_ready", ["not ready", "warn"]], ["silent", ["silent", "bad"]],
 ]);
 const areDoubtsKnown = (state) => state.shards.every((shard) => shard.in_doubt !== null);
 

@@ -92,8 +92,6 @@ pub enum NodeState {
     NotReady,
     /// It does not answer.
     Silent,
-    /// It is connected, but runs a version that reports no figures.
-    Older,
 }
 
 /// One node. Its figures are `None` unless it reported them.

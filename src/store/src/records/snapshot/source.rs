@@ -8,7 +8,6 @@ use crate::records::engine::{ADDRESSES_END, EngineView, Rows};
 use crate::records::error::StoreError;
 use crate::records::scan::decode_row;
 use bytes::Bytes;
-use hapax_core::split::ShardSplit;
 use hapax_core::{LogTime, content_digest};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -22,8 +21,6 @@ pub struct SnapshotSource {
     shard: u32,
     meta: AppliedMeta,
     view: Arc<dyn EngineView>,
-    /// Whether records lose their [`hapax_core::Record::too_old_at`].
-    is_undated: bool,
 }
 
 impl std::fmt::Debug for SnapshotSource {
@@ -37,19 +34,7 @@ impl std::fmt::Debug for SnapshotSource {
 
 impl SnapshotSource {
     pub(crate) fn new(shard: u32, meta: AppliedMeta, view: Arc<dyn EngineView>) -> Self {
-        Self { shard, meta, view, is_undated: false }
-    }
-
-    /// The same in command format 3, for a backup by 0.2.0; `None` if the shard has routes, whose rules that format lacks.
-    ///
-    /// Records lose the time until which their dated claims are remembered: a restore makes all earlier claims too old.
-    #[must_use]
-    pub fn in_format_3(self) -> Option<Self> {
-        if self.meta.format <= 3 {
-            return Some(self);
-        }
-        let meta = AppliedMeta { format: 3, split: ShardSplit::default(), ..self.meta };
-        meta.routes.table.is_none().then_some(Self { meta, is_undated: true, ..self })
+        Self { shard, meta, view }
     }
 
     /// The position, read from the same view as the records.
@@ -66,7 +51,6 @@ impl SnapshotSource {
             time: self.meta.time,
             header: Some(encode_meta(&self.meta, HEADER_CHECKSUM_KEY)),
             rows: Some(self.rows()),
-            is_undated: self.is_undated,
             carried: None,
             number: 0,
             totals: Totals { rows: 0, content: 0, stream: 0 },
@@ -98,7 +82,6 @@ pub struct SnapshotChunks {
     time: LogTime,
     header: Option<Vec<u8>>,
     rows: Option<Rows>,
-    is_undated: bool,
     /// The row that did not fit into the last chunk.
     carried: Option<Vec<u8>>,
     number: u32,
@@ -163,10 +146,7 @@ impl SnapshotChunks {
         loop {
             let Some(row) = self.rows.as_mut().and_then(Iterator::next) else { return Ok(None) };
             let (key, value) = row?;
-            let (address, mut record) = decode_row(&key, &value)?;
-            if self.is_undated {
-                record.too_old_at = None;
-            }
+            let (address, record) = decode_row(&key, &value)?;
             let Some(settled) = record.retained(self.time) else { continue };
             self.totals.rows += 1;
             self.totals.content =

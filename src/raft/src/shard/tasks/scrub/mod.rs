@@ -24,7 +24,6 @@ use hapax_host::env::aside;
 use hapax_host::stop::Stopping;
 use hapax_store::records::AddressRange;
 use hapax_wire::ids::ReplicaId;
-use hapax_wire::version::VERSION_OF_CONTENT;
 use pace::Pace;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -99,7 +98,7 @@ async fn round(
 fn has_peer(context: &Context, replica: &Replica) -> bool {
     let voters = replica.voters();
     let mut links = voters.iter().filter_map(|voter| context.links.get(voter.node()));
-    links.any(|link| link.is_up() && link.speaks(VERSION_OF_CONTENT))
+    links.any(|link| link.is_up())
 }
 
 fn end_of_rest(context: &Context) -> Instant {

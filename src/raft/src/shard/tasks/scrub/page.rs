@@ -18,7 +18,6 @@ use hapax_host::env;
 use hapax_store::records::{AddressRange, Content, PageSize};
 use hapax_wire::ids::ReplicaId;
 use hapax_wire::peer::{ContentAsk, ContentReply, PeerBody, Refused};
-use hapax_wire::version::VERSION_OF_CONTENT;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -98,7 +97,7 @@ fn judged(own: &Content, answers: &[(u64, ContentReply)], voters: usize, has_abs
 }
 
 async fn ask_peer(context: &Context, voter: ReplicaId, ask: ContentAsk) -> Option<ContentReply> {
-    let link = context.links.get(voter.node()).filter(|link| link.speaks(VERSION_OF_CONTENT))?;
+    let link = context.links.get(voter.node())?;
     match link.ask(ask, ASK_BYTES, ANSWER_TIMEOUT).await {
         Ok(PeerBody::ContentReply(reply)) => Some(reply),
         _ => None,

@@ -73,7 +73,6 @@ impl Service for Fake {
     async fn admin(
         &self,
         _: AdminRequest,
-        _: u16,
         _: &mut Option<Export>,
         _: &Caller,
     ) -> Result<AdminReply, hapax_core::Refusal> {
