@@ -21,6 +21,7 @@ pub mod digest;
 pub mod error;
 pub mod facts;
 pub mod fingerprint;
+mod formats;
 pub mod forms;
 pub mod limits;
 pub mod missing_id;

@@ -9,6 +9,7 @@ use crate::command::{Claim, Command, Complete, Correction, Forget, Import, Relea
 use crate::command::{Verb, Verdict, VerdictComplete};
 use crate::error::{Invalid, Refusal};
 use crate::fingerprint::Fingerprint;
+use crate::formats::FormatRules;
 use crate::limits;
 use crate::missing_id::lacks_id;
 use crate::outcome::{Outcome, OutcomeClass};
@@ -83,7 +84,7 @@ pub fn prepare_request(
             match check_first_sent(ask, policy).and_then(|()| fingerprint_of(ask, policy)) {
                 Ok(fingerprint) => Verb::Claim(Claim {
                     // Before that format a cluster has no routes.
-                    on_gap: policy.on_gap.filter(|_| format >= crate::regions::FORMAT),
+                    on_gap: policy.on_gap.filter(|_| FormatRules::of(format).has_routes()),
                     ..claim(ask, fingerprint, policy, format)
                 }),
                 Err(invalid) if policy.mode == Mode::Observe => {
@@ -177,7 +178,7 @@ fn claim(ask: &ClaimAsk, fingerprint: Fingerprint, policy: &Policy, format: u8) 
         on_gap: None,
         forgotten_at: ask.first_sent.filter(|_| ask.is_lasting).map(usual_end),
         dated: ask.dated,
-        lacks_id: format >= 5 && lacks_id(ask.address.key()),
+        lacks_id: FormatRules::of(format).refuses_missing_ids() && lacks_id(ask.address.key()),
         gaps: None,
     }
 }
@@ -187,7 +188,10 @@ fn terms(ask: &ClaimAsk, policy: &Policy, format: u8) -> Terms {
 
     // A missing mark proves that nothing happened only if the holder has said that it sets one.
     let knows_mark = ask.mark || ask.resumable;
-    if format >= 5 && !knows_mark && terms.on_lapse == OnLapse::TakeoverUnlessMarked {
+    if FormatRules::of(format).doubts_without_mark()
+        && !knows_mark
+        && terms.on_lapse == OnLapse::TakeoverUnlessMarked
+    {
         terms.on_lapse = OnLapse::AlwaysInDoubt;
     }
 

@@ -8,6 +8,7 @@
 
 use crate::address::Address;
 use crate::command::{Command, Renew, Verb};
+use crate::formats::FormatRules;
 use crate::prevented::Prevented;
 use crate::record::Record;
 use crate::reply::Reply;
@@ -16,15 +17,12 @@ use crate::time::LogTime;
 use crate::token::Token;
 use crate::transition::Transition;
 
-/// The first command format that has the note.
-const FORMAT: u8 = 3;
-
 /// The command that notes a stopped run in its record. `None` if the record has no value or has the note already, or if
 /// not all nodes support it: `format` is the newest that they do.
 #[must_use]
 pub fn command(address: &Address, prevented: &Prevented, format: u8) -> Option<Command> {
     let has_value = prevented.value.is_some_and(|value| value.minor_units() > 0);
-    (has_value && !prevented.is_protected && format >= FORMAT).then(|| {
+    (has_value && !prevented.is_protected && FormatRules::of(format).notes_protection()).then(|| {
         let seq = prevented.incarnation.as_u64();
         let renew = Renew { token: Token::NONE, seq, lease_ms: 0, checkpoint: None, mark: false };
         let (principal, address) = (Principal::of_protection(), address.clone());
@@ -40,7 +38,9 @@ pub fn is_note(command: &Command) -> bool {
 
 fn incarnation(command: &Command) -> Option<u64> {
     let Verb::Renew(renew) = &command.verb else { return None };
-    let is_note = renew.token.is_none() && command.format >= FORMAT && command.principal.is_protection();
+    let is_note = renew.token.is_none()
+        && FormatRules::of(command.format).notes_protection()
+        && command.principal.is_protection();
     is_note.then_some(renew.seq)
 }
 

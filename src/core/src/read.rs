@@ -8,6 +8,7 @@
 use crate::access::ReadRights;
 use crate::command::{Command, Verb};
 use crate::fingerprint::Fingerprint;
+use crate::formats::FormatRules;
 use crate::policy::Mode;
 use crate::record::Record;
 use crate::regions::Gap;
@@ -75,7 +76,7 @@ pub fn read_outdated(
 #[must_use]
 pub fn read_lost(found: Option<&Record>, command: &Command, at: ReadAt, lost: Gap) -> Option<Reply> {
     let Verb::Claim(claim) = &command.verb else { return None };
-    if command.format >= crate::regions::losses::FORMAT || claim.first_sent?.as_wall_time() >= lost.end {
+    if FormatRules::of(command.format).every_loss_is_a_gap() || claim.first_sent?.as_wall_time() >= lost.end {
         return None;
     }
 

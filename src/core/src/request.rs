@@ -6,6 +6,7 @@ use crate::command::{FORMAT_OLDEST, ForgetMode};
 use crate::dated::Dated;
 use crate::error::{ErrorCode, Refusal};
 use crate::fingerprint::{Fields, Fingerprint};
+use crate::formats::FormatRules;
 use crate::limits;
 use crate::money::Money;
 use crate::nonce::Nonce;
@@ -35,8 +36,9 @@ impl Request {
     /// format 4 does, and a claim goes without the members that only format 5 reads.
     #[must_use]
     pub fn in_format(&self, format: u8) -> Cow<'_, Self> {
+        let dates = |format| FormatRules::of(format).dates_by_queue();
         match &self.ask {
-            Ask::Claim(ask) if format < 5 && self.ask.format() >= 5 => {
+            Ask::Claim(ask) if !dates(format) && dates(self.ask.format()) => {
                 let ask =
                     Ask::Claim(ClaimAsk { resumable: false, dated: None, is_lasting: false, ..ask.clone() });
                 Cow::Owned(Self { not_after: self.not_after, ask })

@@ -6,6 +6,7 @@
 use crate::address::Address;
 use crate::command::{Batch, Claim, Command, Verb};
 use crate::digest::Hasher;
+use crate::formats::FormatRules;
 use crate::record::Record;
 use crate::regions::apply::Lost;
 use crate::regions::{self, RegionVerb, RouteTable, ShardRoutes};
@@ -224,7 +225,7 @@ fn declared_by(command: &Command) -> Token {
 /// Whether a shard without routes must apply a command as one with routes does: a claim may be suspect, and a release of a claim
 /// from before a loss of records leaves a note in the record's ancestry.
 fn needs_ancestry(command: &Command, found: Option<&Record>, lost: Lost, now: LogTime) -> bool {
-    let is_after_loss = command.format >= 4 && !lost.below.is_none();
+    let is_after_loss = FormatRules::of(command.format).notes_partial_releases() && !lost.below.is_none();
     let has_ancestry = found.is_some_and(|record| record.routed.is_some());
     match &command.verb {
         Verb::Region(_) => true,
@@ -232,7 +233,7 @@ fn needs_ancestry(command: &Command, found: Option<&Record>, lost: Lost, now: Lo
         Verb::Claim(claim) if claim.gaps.is_some() || regions::gap::is_queued_before_memory(claim, now) => {
             true
         }
-        _ if command.format >= regions::losses::FORMAT && has_ancestry => true,
+        _ if FormatRules::of(command.format).every_loss_is_a_gap() && has_ancestry => true,
         Verb::Resolve(_) | Verb::Release(_) | Verb::GiveUp(_) => is_after_loss,
         _ => is_after_loss && has_ancestry,
     }

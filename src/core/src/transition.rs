@@ -5,6 +5,7 @@
 
 use crate::command::{Command, FORMAT, FORMAT_OLDEST, Verb};
 use crate::error::{ErrorCode, Refusal};
+use crate::formats::FormatRules;
 use crate::record::Record;
 use crate::reply::{Basis, Reply, Witness};
 use crate::text::Principal;
@@ -148,6 +149,11 @@ pub(crate) struct Scene<'a> {
 }
 
 impl Scene<'_> {
+    /// The rules of its format.
+    pub(crate) fn rules(&self) -> FormatRules {
+        FormatRules::of(self.format)
+    }
+
     /// The log time at which the command is applied.
     pub(crate) fn now(&self) -> LogTime {
         self.at.time

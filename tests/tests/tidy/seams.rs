@@ -172,3 +172,17 @@ fn a_node_converts_between_wall_time_and_log_time_in_one_place() {
     }
     all_keep("a reading of the wall clock is a WallTime", &places);
 }
+
+#[test]
+fn the_core_compares_a_format_with_a_number_in_one_place() {
+    let compares = |line: &str| {
+        let after = [">= ", "< ", "> ", "<= "].map(|sign| line.split_once(&format!("format {sign}")));
+        after.into_iter().flatten().any(|(_, rest)| rest.starts_with(|it: char| it.is_ascii_digit()))
+    };
+    let mut places = Vec::new();
+    for source in files(&["src/core/src"], ".rs").iter().filter(|source| source.is_product()) {
+        let found = source.code().into_iter().filter(|(_, line)| compares(line));
+        places.extend(found.map(|(number, _)| format!("{}:{number}", source.path)));
+    }
+    all_keep("a rule that differs between formats has a name in formats.rs", &places);
+}

@@ -5,6 +5,7 @@
 
 use super::ancestry::{Run, RunDetail};
 use super::{Completed, InDoubt, Matching, Record, State};
+use crate::formats::FormatRules;
 use crate::outcome::{Metadata, Outcome, OutcomeClass, Payload};
 use crate::text::Reason;
 use crate::time::LogTime;
@@ -15,7 +16,7 @@ const DOUBT_REASON: &str = "another run may have had its effect";
 impl Record {
     /// Its last request as a run that is not kept, by the rules of a command format. Expiry must have been applied.
     pub(crate) fn lost_run(&self, format: u8) -> Run {
-        if format < 4 {
+        if !FormatRules::of(format).describes_lost_runs() {
             return self.run();
         }
 

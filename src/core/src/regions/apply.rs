@@ -7,10 +7,11 @@ use super::ancestry::{Ancestry, Vector};
 use super::route::Side;
 use super::table::{Admission, Duty, RouteTable, ShardRoute};
 use super::verb::{RegionVerb, Store};
-use super::{branch, conflict, early, forget, gap, losses, merge, order, partial_release};
+use super::{branch, conflict, early, forget, gap, merge, order, partial_release};
 use crate::command::{Command, Verb};
 use crate::error::{ErrorCode, Refusal};
 use crate::fingerprint::{Fields, Fingerprint};
+use crate::formats::FormatRules;
 use crate::nonce::Nonce;
 use crate::outcome::{Metadata, Outcome, OutcomeClass, Payload};
 use crate::policy::Policy;
@@ -36,6 +37,13 @@ pub(super) struct Site<'a> {
     /// The format whose rules apply: the command's, or the route's if that is older.
     pub(super) format: u8,
     pub(super) lost: Lost,
+}
+
+impl Site<'_> {
+    /// The rules of its format.
+    pub(super) fn rules(&self) -> FormatRules {
+        FormatRules::of(self.format)
+    }
 }
 
 /// What a shard's own state says of its losses.
@@ -85,7 +93,11 @@ pub(crate) fn apply(
 
 /// From command format 5 the leader alone judges a horizon, when it stamps the entry: log time may be ahead of the wall clocks.
 fn time_of_horizon(command: &Command, at: At) -> WallTime {
-    if command.format >= losses::FORMAT { WallTime::ZERO } else { at.time.as_wall_time() }
+    if FormatRules::of(command.format).leader_judges_horizon() {
+        WallTime::ZERO
+    } else {
+        at.time.as_wall_time()
+    }
 }
 
 /// Dates a verdict before the horizon, within which the leader has admitted it. A later date would clear the next gap.
@@ -151,7 +163,7 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
         Verb::Forget(forget) => forget::make_last(decided(), forget, found, site),
         Verb::ReleaseUnknown(release) => gap::confirm(decided(), release.token, found),
         Verb::Complete(complete) => match decided() {
-            fenced @ Transition { reply: Reply::Fenced, .. } if site.format >= 4 => {
+            fenced @ Transition { reply: Reply::Fenced, .. } if site.rules().completes_after_verdict() => {
                 match conflict::complete(complete, found, site)
                     .or_else(|| gap::complete_released(complete, found, now))
                 {
@@ -169,7 +181,7 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
     };
     let Change::Put(mut record) = transition.change else { return transition };
     // A placeholder needs its version too: its tenant may get a route, whose feed must send it.
-    let is_placeholder = command.format >= losses::FORMAT && record.routed.is_some();
+    let is_placeholder = FormatRules::of(command.format).every_loss_is_a_gap() && record.routed.is_some();
     if site.route.is_some() || is_placeholder || before.is_some_and(|before| before.routed.is_some()) {
         let record = Arc::make_mut(&mut record);
         date_verdict(record, site);

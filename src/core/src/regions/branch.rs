@@ -5,6 +5,7 @@
 
 use super::ancestry::{Ancestry, Branch, Dot, Vector};
 use super::table::ShardRoute;
+use crate::formats::FormatRules;
 use crate::record::Record;
 use crate::time::LogTime;
 use crate::token::Token;
@@ -13,7 +14,7 @@ use crate::token::Token;
 /// the positions to the floor of its gap.
 pub(super) fn note(ancestry: &mut Ancestry, route: &ShardRoute, base: Vector, first: Dot, time: LogTime) {
     let is_first = route.gap.is_some_and(|gap| base.of(first.side) < gap.floor && gap.floor <= first.at);
-    if is_first && route.is_unconfirmed && route.format >= 4 {
+    if is_first && route.is_unconfirmed && FormatRules::of(route.format).notes_branches() {
         let kept_until = ancestry.kept_until;
         ancestry.add_branches(&[Branch { base, first, time, kept_until, merged: Token::NONE }]);
     }

@@ -27,7 +27,9 @@ pub(super) fn refusal() -> Transition {
 /// A first mark announces an effect, as a grant does. A claim that has arrived after a run of its revision was acknowledged gets none.
 pub(super) fn hold_first_mark(decided: Transition, found: Option<&Record>, site: Site<'_>) -> Transition {
     let is_marked = matches!(&decided.reply, Reply::Renewed(renewed) if renewed.marked);
-    match found.filter(|record| site.format >= 4 && is_marked && !record.state.is_marked()) {
+    match found
+        .filter(|record| site.rules().conflict_stops_first_mark() && is_marked && !record.state.is_marked())
+    {
         Some(record) if record.conflicts().is_some() => refusal(),
         Some(record)
             if record.routed.is_some() && record.revisions().is_some_and(|it| it.supersede(it.last)) =>
@@ -125,7 +127,7 @@ pub(super) fn acknowledge(token: Token, found: Option<&Record>, site: Site<'_>) 
         return Transition::keep(Reply::Error(Invalid::new("token", why).into()));
     }
 
-    if site.format >= 4 {
+    if site.rules().keeps_unseen_runs() {
         record = runs.iter().fold(record, |record, run| record.standing_for(run, site.at.time));
     }
     Transition::put(Reply::Resolved, record)
@@ -134,7 +136,7 @@ pub(super) fn acknowledge(token: Token, found: Option<&Record>, site: Site<'_>) 
 /// Makes a listed run the kept one. The run that was kept counts as acknowledged if it has ended, and is listed otherwise.
 fn keep(token: Token, found: Option<&Record>, site: Site<'_>) -> Transition {
     let now = site.at.time;
-    if site.format < 4 {
+    if !site.rules().describes_lost_runs() {
         let why = "the other region of the route runs an earlier version";
         return Transition::keep(Reply::Error(Refusal::definite(ErrorCode::Version, why)));
     }

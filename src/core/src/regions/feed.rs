@@ -2,6 +2,7 @@
 
 use super::Vector;
 use super::table::ShardRoute;
+use crate::formats::FormatRules;
 use crate::record::Record;
 use crate::token::Token;
 
@@ -12,7 +13,7 @@ impl ShardRoute {
         let record = if self.set_back_at.is_some() { self.of_copy(record)? } else { record };
 
         // Rule 19.
-        Some(if self.format < 4 { record.in_format_3() } else { record })
+        Some(if FormatRules::of(self.format).feeds_whole_records() { record } else { record.in_format_3() })
     }
 
     /// Rule 26: the doubt of a copy must not replace the result that the copy lacks. The lasting gap raises it again if need be.

@@ -35,11 +35,11 @@ pub(super) fn make_last(
     let mut ancestry = found.ancestry().into_owned();
     let is_repeated = !is_reset && ancestry.forgotten.has_seen(ancestry.granted);
     let has_no_outcome = found.ending().is_none() && found.conflicts().is_none();
-    let spares_outcomes = site.format >= 4 && is_reset && has_no_outcome;
+    let spares_outcomes = site.rules().resets_only_what_it_saw() && is_reset && has_no_outcome;
     if !is_repeated && !spares_outcomes {
         ancestry.forgotten = ancestry.vector;
         // By this a merge tells it from a reset that has seen only an erase.
-        if let Some(route) = site.route.filter(|_| site.format >= 4 && is_reset) {
+        if let Some(route) = site.route.filter(|_| site.rules().resets_only_what_it_saw() && is_reset) {
             ancestry.forgotten.advance(route.side, Token::NONE);
         }
     }
@@ -67,11 +67,12 @@ pub(super) fn make_last(
 
 /// Whether the result that the caller wants gone may still arrive, perhaps under a token that is not known here.
 fn may_be_in(gap: Gap, forget: &Forget, found: Option<&Record>, site: Site<'_>) -> bool {
-    let waits = forget.mode == ForgetMode::Erase || (site.format >= 4 && !forget.force);
+    let waits = forget.mode == ForgetMode::Erase || (site.rules().resets_only_what_it_saw() && !forget.force);
     found.is_none_or(|record| {
         let is_old = record.token < gap.floor && waits;
-        let is_erased_unended =
-            site.format >= 4 && forget.mode == ForgetMode::Reset && record.ending().is_none();
+        let is_erased_unended = site.rules().resets_only_what_it_saw()
+            && forget.mode == ForgetMode::Reset
+            && record.ending().is_none();
         // The old home may have an early outcome too. Only a reset covers that copy.
         let has_early = record.conflicts().is_some_and(|it| it.losers.iter().any(|run| run.detail.is_early));
         (record.state.checkpoint().is_some() && (record.is_placeholder() || is_old))
@@ -83,7 +84,9 @@ fn may_be_in(gap: Gap, forget: &Forget, found: Option<&Record>, site: Site<'_>) 
 /// When the other region's copy of a record has ended by itself. The tombstone of a reset lasts as long, however late that
 /// region hears of it.
 fn end_of_copy(record: &Record, site: Site<'_>) -> LogTime {
-    let Some(route) = site.route.filter(|_| site.format >= 4) else { return LogTime::ZERO };
+    let Some(route) = site.route.filter(|_| site.rules().resets_only_what_it_saw()) else {
+        return LogTime::ZERO;
+    };
     let end = record.remembered_until(site.at.time).max(record.memory_ends_at());
     end.after(route.route.settings.max_skew_ms)
 }

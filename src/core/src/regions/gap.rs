@@ -13,12 +13,13 @@
 use super::ancestry::{Ancestry, Suspect};
 use super::apply::{Site, held_back, unavailable};
 use super::key_time::key_time;
-use super::losses::{self, KnownGaps};
+use super::losses::KnownGaps;
 use super::partial_release;
 use super::table::{Gap, RouteTable};
 use crate::Dated;
 use crate::address::Address;
 use crate::command::{Claim, Command, Complete, Verb};
+use crate::formats::FormatRules;
 use crate::nonce::Nonce;
 use crate::policy::{Mode, OnGap, OnLapse};
 use crate::record::{InDoubt, Open, OpenCause, Prior, Record, State};
@@ -84,7 +85,7 @@ impl<'a> Candidate<'a> {
     ) -> Self {
         // A gap may open between the leader's look and apply.
         let known = claim.gaps.as_deref().copied().unwrap_or_default();
-        let known = (command.format >= losses::FORMAT).then_some(known);
+        let known = (FormatRules::of(command.format).every_loss_is_a_gap()).then_some(known);
         Self { claim, address: &command.address, found, now, format: table.format_of(command), known }
     }
 
@@ -182,7 +183,10 @@ impl Gap {
         let resolved = record.resolution.as_ref().filter(|it| it.token == record.token);
         let is_cleared = record.token >= self.floor
             || resolved.is_some_and(|it| ahead.earliest_wall_time(it.at) >= self.end);
-        (!is_cleared || format < 4 || is_same_request(record, claim, format)).then_some(is_cleared)
+        (!is_cleared
+            || !FormatRules::of(format).clears_gap_for_one_request()
+            || is_same_request(record, claim, format))
+        .then_some(is_cleared)
     }
 }
 
@@ -386,9 +390,9 @@ pub(super) fn clear(
     };
     // The other region may have lost what it ran, although it has shipped all that it has.
     // And an outcome whose claim has not come with them is a run.
-    let has_run = site.format >= 4 && record.conflicts().is_some();
+    let has_run = site.rules().keeps_unseen_runs() && record.conflicts().is_some();
     if has_run || site.table.gaps(address).any(|(_, gap)| suspect.first_sent < gap.end) {
-        let route = if has_run || site.format < losses::FORMAT { 0 } else { Suspect::UNTIL_IMPORTED };
+        let route = if has_run || !site.rules().every_loss_is_a_gap() { 0 } else { Suspect::UNTIL_IMPORTED };
         let mut kept = record.clone();
         kept.routed.iter_mut().for_each(|it| it.suspect = Some(Suspect { route, ..suspect }));
         return Transition::put(Reply::Ignored, kept);

@@ -199,7 +199,7 @@ fn is_conflict(a: &Version<'_>, b: &Version<'_>, site: Site<'_>) -> bool {
     if a.record.token == b.record.token || is_resolved(a, b) || is_resolved(b, a) {
         return a.record.ending().zip(b.record.ending()).is_some_and(|(a, b)| a != b);
     }
-    if site.format >= 4
+    if site.rules().merges_repeated_runs()
         && (a.only_repeats(b)
             || b.only_repeats(a)
             || order::is_kept(a.record, b.record, b.may_have_run(a), site))
@@ -218,15 +218,19 @@ fn merged(local: &Version<'_>, incoming: &Version<'_>, site: Site<'_>) -> (Recor
         && incoming.record.ending().is_some();
     let keeps_local = match (is_forgotten, has_yielded) {
         // The reset of an erased doubt has not seen this outcome.
-        (true, _) if site.format >= 4 && local.is_absent && is_erased_outcome => false,
+        (true, _) if site.rules().resets_only_what_it_saw() && local.is_absent && is_erased_outcome => false,
         // Each has forgotten the other's run, but the local one has outlasted its forget.
-        (true, _) if site.format >= 4 && incoming.has_forgotten(local) && !local.has_forgotten(local) => {
+        (true, _)
+            if site.rules().resets_only_what_it_saw()
+                && incoming.has_forgotten(local)
+                && !local.has_forgotten(local) =>
+        {
             false
         }
         (true, _) => local.has_forgotten(incoming),
         (false, true) => incoming.yields_to(local),
-        (false, false) if site.format >= 4 && local.tells_of(incoming) => false,
-        (false, false) if site.format >= 4 && incoming.tells_of(local) => true,
+        (false, false) if site.rules().merges_repeated_runs() && local.tells_of(incoming) => false,
+        (false, false) if site.rules().merges_repeated_runs() && incoming.tells_of(local) => true,
         (false, false) => local_wins(local, incoming),
     };
     let is_conflict = !has_yielded && is_conflict(local, incoming, site);
@@ -272,7 +276,7 @@ fn merged(local: &Version<'_>, incoming: &Version<'_>, site: Site<'_>) -> (Recor
         theirs.losers.iter().for_each(|run| conflicts.add(run.clone()));
     }
     // A listed run takes what is newer about it, even if that would not have been a conflict.
-    let is_listed = site.format >= 4
+    let is_listed = site.rules().keeps_unseen_runs()
         && conflicts.losers.iter().any(|run| run.token == loser.record.token && run.ending.is_none());
     if is_conflict || (is_listed && loser.record.ending().is_some()) {
         conflicts.add(loser.record.lost_run(site.format));
@@ -320,7 +324,7 @@ fn after_forget(
     }
 
     // An outcome ends an erased doubt, also if the other region has taken it.
-    if site.format >= 4 && is_same_token && record.is_erased_doubt() {
+    if site.rules().lists_erased_doubts() && is_same_token && record.is_erased_doubt() {
         let run = Run { outcome: None, ..loser.record.lost_run(site.format) };
         let expires_at = run.since.after(record.terms.retention_success_ms);
         record = record.with_outcome_of(&run, expires_at).unwrap_or(record);
@@ -329,7 +333,7 @@ fn after_forget(
     for run in loser.record.conflicts().iter().flat_map(|it| &it.losers).filter(|run| run.detail.is_early) {
         ancestry.conflicts.get_or_insert_default().add(run.clone());
     }
-    if winner.is_absent && ancestry.conflicts.is_some() && site.format >= 4 {
+    if winner.is_absent && ancestry.conflicts.is_some() && site.rules().keeps_unseen_runs() {
         record = early::placeholder(record.token, site.at.time);
         ancestry.suspect = record.gap_doubt();
     }

@@ -17,7 +17,7 @@ pub(super) fn note(record: &mut Record, before: Option<&Record>, verb: &Verb, si
 }
 
 fn after(record: &Record, before: Option<&Record>, verb: &Verb, site: Site<'_>) -> Option<GapOrder> {
-    let route = site.route.filter(|_| site.format >= 4)?;
+    let route = site.route.filter(|_| site.rules().orders_revisions_across_gaps())?;
     let gap = route.gap?;
     let last = record.revisions()?.last;
     let old = before.filter(|before| before.token < gap.floor);

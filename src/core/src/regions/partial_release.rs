@@ -33,7 +33,7 @@ pub(super) fn note_holder(decided: Transition, found: Option<&Record>, site: Sit
 
 fn with_note(mut decided: Transition, missed: Option<Missed>, site: Site<'_>) -> Transition {
     if let Change::Put(record) = &mut decided.change
-        && site.format >= 4
+        && site.rules().notes_partial_releases()
         && matches!(record.state, State::Open(_))
         && let Some(missed) = missed
     {

@@ -6,6 +6,7 @@
 use crate::bytes::Blob;
 use crate::command::Claim;
 use crate::fingerprint::Fields;
+use crate::formats::FormatRules;
 use crate::forms::Forms;
 use crate::missing_id;
 use crate::policy::Mode;
@@ -54,7 +55,10 @@ fn gives_way(record: &Record, claim: &Claim, scene: &Scene<'_>) -> bool {
     let is_plain = record.history.is_none() && claim.revision.is_none();
     let was_no_request = record.awaits_claim() && matches!(record.state, State::Open(_));
     was_no_request
-        || (scene.format >= 2 && is_vouched && is_plain && !is_same_request(record, claim, scene.format))
+        || (scene.rules().takes_corrected_request()
+            && is_vouched
+            && is_plain
+            && !is_same_request(record, claim, scene.format))
 }
 
 /// Whether the claim is for the record's last revision, if it has revisions, and for its request.
@@ -75,11 +79,11 @@ fn current_revision(record: &Record) -> Option<u64> {
 pub(crate) fn is_same_request(record: &Record, claim: &Claim, format: u8) -> bool {
     if matches!(record.imported, Some(Matching::Unknown | Matching::Any)) {
         true
-    } else if format >= 5 && record.fields.has_other_types(&claim.fields) {
+    } else if FormatRules::of(format).compares_types() && record.fields.has_other_types(&claim.fields) {
         false
-    } else if format >= 5 && differs_only_in_nulls(record, claim) {
+    } else if FormatRules::of(format).compares_types() && differs_only_in_nulls(record, claim) {
         true
-    } else if format >= 3 {
+    } else if FormatRules::of(format).compares_exact_form() {
         record.forms().is_same(&forms(claim))
     } else {
         record.fingerprint == claim.fingerprint
@@ -104,7 +108,7 @@ fn remember(record: &Record, scene: &Scene<'_>) -> Option<Record> {
     let State::Spent(spent) = &record.state else { return None };
     let memory_ms = record.terms.memory_ms;
     let is_late = spent.forgotten_at.left_at(scene.now()) <= memory_ms / 2;
-    (scene.format >= 2 && is_late).then(|| {
+    (scene.rules().late_retry_renews_memory() && is_late).then(|| {
         let forgotten_at = scene.now().after(memory_ms);
         let mut record = record.with_spent(Spent { forgotten_at, ..spent.clone() });
         if let Some(history) = &mut record.history {
@@ -247,7 +251,7 @@ fn recover(record: &Record, claimed: &Claimed, scene: &Scene<'_>) -> Reply {
         recovered: true,
         shadow_of: None,
         previous: current_revision(record),
-        marked: claimed.marked && scene.format >= 3,
+        marked: claimed.marked && scene.rules().marks_within_claim(),
     })
 }
 
@@ -327,13 +331,15 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         prior,
         trace: claim.trace.clone(),
     };
-    let (fields, exact) = match scene.format {
-        3.. => (claim.fields.without_exact(), forms(claim).exact),
-        _ => (claim.fields.clone(), None),
+    let (fields, exact) = if scene.rules().compares_exact_form() {
+        (claim.fields.without_exact(), forms(claim).exact)
+    } else {
+        (claim.fields.clone(), None)
     };
     let plausible = |sent| if sent <= now.after(LAG_MAX_MS) { sent } else { now.after(AHEAD_MAX_MS) };
-    let queued = claim.dated.and_then(crate::Dated::queued).filter(|_| scene.format >= 5);
-    let first_sent = claim.first_sent.filter(|_| scene.format >= 4).max(queued).map(plausible);
+    let queued = claim.dated.and_then(crate::Dated::queued).filter(|_| scene.rules().dates_by_queue());
+    let first_sent =
+        claim.first_sent.filter(|_| scene.rules().remembers_dated_claims()).max(queued).map(plausible);
     let record = Record {
         fingerprint: claim.fingerprint,
         fields,
@@ -374,9 +380,9 @@ fn history(revision: u64, last: Option<&Record>, scene: &Scene<'_>) -> Box<Histo
 /// What the next attempt's record keeps about earlier attempts.
 fn prior(open: &Open, scene: &Scene<'_>) -> Prior {
     match open.cause {
-        OpenCause::Vouched if open.marked && scene.format >= 3 => Prior::VouchedMarked,
+        OpenCause::Vouched if open.marked && scene.rules().vouches_after_mark() => Prior::VouchedMarked,
         _ if open.marked => Prior::Marked,
-        OpenCause::Vouched if scene.format >= 2 => Prior::Vouched,
+        OpenCause::Vouched if scene.rules().takes_corrected_request() => Prior::Vouched,
         _ => Prior::Unmarked,
     }
 }

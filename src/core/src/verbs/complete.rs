@@ -30,14 +30,16 @@ pub(crate) fn apply(complete: &Complete, scene: &Scene<'_>) -> Transition {
         State::Open(open) => match open.cause {
             OpenCause::Lapsed => keep_outcome(complete, record, scene, true),
             // The verdict was wrong, so the record no longer names it.
-            OpenCause::Resolved if scene.format >= 4 && !leaves_doubt(record, &complete.outcome) => {
+            OpenCause::Resolved
+                if scene.rules().completes_after_verdict() && !leaves_doubt(record, &complete.outcome) =>
+            {
                 keep_outcome(complete, &Record { resolution: None, ..record.clone() }, scene, true)
             }
             OpenCause::Released | OpenCause::Vouched | OpenCause::Resolved => Transition::keep(Reply::Fenced),
         },
         State::InDoubt(_) => keep_outcome(complete, record, scene, true),
         State::Completed(completed) => Transition::keep(compare(complete, Some(completed.digest))),
-        State::Spent(_) if scene.format >= 4 && record.is_erased_doubt() => {
+        State::Spent(_) if scene.rules().lists_erased_doubts() && record.is_erased_doubt() => {
             end_erased(complete, record, scene)
         }
         State::Spent(spent) => Transition::keep(compare(complete, spent.class.map(|_| spent.digest))),

@@ -20,7 +20,7 @@ pub(crate) fn apply(forget: &Forget, scene: &Scene<'_>) -> Transition {
         Owner::Own(record) => record,
     };
     let drops_conflict =
-        scene.format >= 4 && forget.mode == ForgetMode::Reset && record.conflicts().is_some();
+        scene.rules().keeps_unseen_runs() && forget.mode == ForgetMode::Reset && record.conflicts().is_some();
     if (matches!(record.state, State::Claimed(_)) || drops_conflict) && !forget.force {
         return Transition::keep(Reply::Changed);
     }
@@ -32,7 +32,7 @@ pub(crate) fn apply(forget: &Forget, scene: &Scene<'_>) -> Transition {
 
 fn erase(record: &Record, scene: &Scene<'_>) -> Transition {
     let now = scene.now();
-    let stays_listed = scene.format >= 4 && record.is_doubtful();
+    let stays_listed = scene.rules().lists_erased_doubts() && record.is_doubtful();
     let spent = match &record.state {
         State::Spent(spent) => spent.clone(),
         State::Completed(completed) => record.expire(completed),

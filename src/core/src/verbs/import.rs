@@ -138,7 +138,7 @@ fn replaces(new: &Record, found: &Record) -> bool {
 fn answers_gap(new: &Record, found: &Record, scene: &Scene<'_>) -> bool {
     let may_have_run = matches!(new.state, State::Completed(_) | State::Spent(_) | State::InDoubt(_));
     let is_plain = found.conflicts().is_none() && !found.ancestry().needs_verdict;
-    scene.format >= 5
+    scene.rules().every_loss_is_a_gap()
         && found.gap_doubt().is_some()
         && is_plain
         && may_have_run

@@ -6,6 +6,7 @@
 
 use crate::bytes::Blob;
 use crate::command::Release;
+use crate::formats::FormatRules;
 use crate::record::{Claimed, InDoubt, Open, OpenCause, Prior, Record, State};
 use crate::reply::Reply;
 use crate::transition::{Scene, Transition};
@@ -23,7 +24,7 @@ pub(crate) fn apply(release: &Release, scene: &Scene<'_>) -> Transition {
     };
     match &record.state {
         State::Claimed(claimed) => {
-            let vouched = is_vouched(record, claimed, scene.format);
+            let vouched = is_vouched(record, claimed, scene.rules());
             let cause = if vouched { OpenCause::Vouched } else { OpenCause::Released };
             open(cause, &claimed.checkpoint, claimed.marked)
         }
@@ -41,15 +42,13 @@ pub(crate) fn apply(release: &Release, scene: &Scene<'_>) -> Transition {
 
 /// Whether this running holder and all before it vouch that nothing happened. A mark alone proves no effect, since most
 /// callers set it before they begin; a checkpoint beside it says that a part was done.
-fn is_vouched(record: &Record, claimed: &Claimed, format: u8) -> bool {
+fn is_vouched(record: &Record, claimed: &Claimed, rules: FormatRules) -> bool {
     let is_first = record.attempt == 1;
-    match format {
-        ..2 => false,
-        2 => !claimed.marked && (is_first || claimed.prior == Prior::Vouched),
-        3.. => {
-            let earlier = is_first || matches!(claimed.prior, Prior::Vouched | Prior::VouchedMarked);
-            earlier && (!claimed.marked || claimed.checkpoint.is_empty())
-        }
+    if rules.vouches_after_mark() {
+        let earlier = is_first || matches!(claimed.prior, Prior::Vouched | Prior::VouchedMarked);
+        earlier && (!claimed.marked || claimed.checkpoint.is_empty())
+    } else {
+        rules.takes_corrected_request() && !claimed.marked && (is_first || claimed.prior == Prior::Vouched)
     }
 }
 
@@ -79,6 +78,7 @@ pub(crate) fn apply_unknown(release: &Release, scene: &Scene<'_>) -> Transition 
 
 /// Puts the record into the state that a release leads to, with the holder's reason.
 fn released(record: &Record, state: State, release: &Release, scene: &Scene<'_>) -> Transition {
-    let release_reason = release.reason.clone().filter(|reason| scene.format >= 3 && !reason.is_empty());
+    let release_reason =
+        release.reason.clone().filter(|reason| scene.rules().keeps_release_reason() && !reason.is_empty());
     Transition::put(Reply::Released, Record { release_reason, ..record.with_state(state) })
 }

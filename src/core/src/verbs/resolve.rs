@@ -25,12 +25,14 @@ pub(crate) fn apply(resolve: &Resolve, scene: &Scene<'_>) -> Transition {
     };
     let state = match &record.state {
         State::Claimed(_) => return Transition::keep(Reply::NotInDoubt),
-        State::Spent(_) if scene.format >= 4 && record.is_erased_doubt() => match &resolve.verdict {
-            Verdict::Correct(it) if it.replaces == Spent::ERASED => {
-                State::Completed(completed(&it.complete, scene))
+        State::Spent(_) if scene.rules().lists_erased_doubts() && record.is_erased_doubt() => {
+            match &resolve.verdict {
+                Verdict::Correct(it) if it.replaces == Spent::ERASED => {
+                    State::Completed(completed(&it.complete, scene))
+                }
+                _ => return Transition::keep(Reply::NotInDoubt),
             }
-            _ => return Transition::keep(Reply::NotInDoubt),
-        },
+        }
         State::InDoubt(doubt) => decided(&resolve.verdict, doubt, scene),
         State::Open(_) | State::Completed(_) | State::Spent(_) => {
             let Some(last) = own_resolution(resolve, record) else {
