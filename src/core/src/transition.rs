@@ -117,25 +117,25 @@ pub(crate) fn decide_in(
         return noted;
     }
     let settled = found.and_then(|record| record.settle(at.time));
-    let scene = Scene { found: settled.as_deref(), format, principal: &command.principal, at, stamp };
+    let input = VerbInput { found: settled.as_deref(), format, principal: &command.principal, at, stamp };
     match &command.verb {
-        Verb::Claim(claim) => verbs::claim::apply(claim, &scene),
-        Verb::Renew(renew) => verbs::renew::apply(renew, &scene),
-        Verb::Complete(complete) => verbs::complete::apply(complete, &scene),
-        Verb::Release(release) => verbs::release::apply(release, &scene),
-        Verb::Resolve(resolve) => verbs::resolve::apply(resolve, &scene),
-        Verb::ResolveSeen(it) => verbs::resolve::apply_seen(it, &scene),
-        Verb::Forget(forget) => verbs::forget::apply(forget, &scene),
-        Verb::ReleaseUnknown(release) => verbs::release::apply_unknown(release, &scene),
-        Verb::Import(import) => verbs::import::apply(import, &scene),
-        Verb::GiveUp(nonce) => verbs::give_up::apply(*nonce, &scene),
+        Verb::Claim(claim) => verbs::claim::apply(claim, &input),
+        Verb::Renew(renew) => verbs::renew::apply(renew, &input),
+        Verb::Complete(complete) => verbs::complete::apply(complete, &input),
+        Verb::Release(release) => verbs::release::apply(release, &input),
+        Verb::Resolve(resolve) => verbs::resolve::apply(resolve, &input),
+        Verb::ResolveSeen(it) => verbs::resolve::apply_seen(it, &input),
+        Verb::Forget(forget) => verbs::forget::apply(forget, &input),
+        Verb::ReleaseUnknown(release) => verbs::release::apply_unknown(release, &input),
+        Verb::Import(import) => verbs::import::apply(import, &input),
+        Verb::GiveUp(nonce) => verbs::give_up::apply(*nonce, &input),
         // These need the state of the shard: see `apply_entry`.
         Verb::Region(_) | Verb::Split(_) => Transition::keep(Reply::Ignored),
     }
 }
 
 /// The input of a verb.
-pub(crate) struct Scene<'a> {
+pub(crate) struct VerbInput<'a> {
     /// The record as of the log time, with expiry applied; `None` if absent.
     pub(crate) found: Option<&'a Record>,
     /// The command's format, which decides which rules apply.
@@ -148,7 +148,7 @@ pub(crate) struct Scene<'a> {
     pub(crate) stamp: LogTime,
 }
 
-impl Scene<'_> {
+impl VerbInput<'_> {
     /// The rules of its format.
     pub(crate) fn rules(&self) -> FormatRules {
         FormatRules::of(self.format)

@@ -12,7 +12,7 @@ pub(crate) mod resolve;
 
 use crate::record::Record;
 use crate::token::Token;
-use crate::transition::Scene;
+use crate::transition::VerbInput;
 
 /// The owner of a token.
 pub(crate) enum Owner<'a> {
@@ -26,7 +26,7 @@ pub(crate) enum Owner<'a> {
     Own(&'a Record),
 }
 
-impl<'a> Scene<'a> {
+impl<'a> VerbInput<'a> {
     /// The owner of `token` at this address.
     pub(crate) fn owner(&self, token: Token) -> Owner<'a> {
         match self.found {

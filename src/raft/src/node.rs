@@ -10,7 +10,7 @@ use crate::base::past::PastFile;
 use crate::base::read_permits::ReadPermits;
 use crate::cluster::founding::watch as founding_watch;
 use crate::cluster::map_edit::{EditError, edit, edit_with, read_newest};
-use crate::cluster::{join, map_follow, moved_nodes, moves, planner, repair, splits, status};
+use crate::cluster::{join, map_follow, moved_nodes, moves, planner, replace_damaged, splits, status};
 use crate::inbound::acceptor::PeerAcceptor;
 use crate::log_time::clock_file::{self, ClockFile};
 use crate::log_time::held_file::HeldFile;
@@ -173,7 +173,7 @@ impl Node {
         hapax_host::task::spawn(moves::run(Arc::clone(&self.router), stop()));
         hapax_host::task::spawn(splits::run(Arc::clone(&self.router), stop()));
         hapax_host::task::spawn(planner::run(Arc::clone(&self.router), stop()));
-        hapax_host::task::spawn(repair::run(Arc::clone(&self.router), stop()));
+        hapax_host::task::spawn(replace_damaged::run(Arc::clone(&self.router), stop()));
         hapax_host::task::spawn(http_hint::run(Arc::clone(&self.router), stop()));
         hapax_host::task::spawn(clock_poll::run(Arc::clone(replicas), stop()));
         hapax_host::task::spawn(heartbeats::run(Arc::clone(replicas), stop()));

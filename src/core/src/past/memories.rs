@@ -202,7 +202,7 @@ impl Remembered {
 
     /// Takes what another node or region remembers `now` under a prefix. It has granted nothing after `end`, if that is
     /// known. `present` are the memories in force here.
-    pub fn hear(
+    pub fn merge(
         &mut self,
         theirs: &Self,
         prefix: &Prefix,

@@ -96,7 +96,7 @@ impl SharedTenants {
     }
 
     /// Adds what another node knows.
-    pub fn hear(&mut self, theirs: &Self) {
+    pub fn merge(&mut self, theirs: &Self) {
         self.at_founding.extend(theirs.at_founding.iter().cloned());
         self.answered.extend(theirs.answered.iter().cloned());
         self.named.extend(theirs.named.iter().cloned());
@@ -126,7 +126,7 @@ mod tests {
         let mut other = SharedTenants::default();
         other.answer("eu", Vec::new());
         other.answer("ap", Vec::new());
-        shared.hear(&other);
+        shared.merge(&other);
         assert_eq!(held(&shared), [Some(true), None, None, None]);
 
         shared.free(&prefix("acme/a/x"));

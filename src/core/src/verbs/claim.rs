@@ -18,7 +18,7 @@ use crate::reply::{RevisionConflict, Superseded};
 use crate::revision::{Revision, Revisions};
 use crate::time::LogTime;
 use crate::token::Token;
-use crate::transition::{Scene, Transition};
+use crate::transition::{Transition, VerbInput};
 
 /// The maximum suggested retry delay, ms: most holders finish long before their lease ends.
 const RETRY_AFTER_MAX_MS: u64 = 1000;
@@ -27,44 +27,44 @@ pub(crate) const AHEAD_MAX_MS: u64 = 60_000;
 /// Held log time can lag behind a true `first_sent`. Up to this much, a year, the record is kept until the request is too old; ms.
 const LAG_MAX_MS: u64 = 365 * 24 * 3_600_000;
 
-pub(crate) fn apply(claim: &Claim, scene: &Scene<'_>) -> Transition {
+pub(crate) fn apply(claim: &Claim, input: &VerbInput<'_>) -> Transition {
     if claim.terms.mode == Mode::Off {
         return Transition::keep(shadow(claim, None));
     }
-    let found = scene.found.filter(|record| !gives_way(record, claim, scene));
-    let forgotten = || may_be_forgotten(claim, found, scene).then_some(Reply::TooOld);
+    let found = input.found.filter(|record| !gives_way(record, claim, input));
+    let forgotten = || may_be_forgotten(claim, found, input).then_some(Reply::TooOld);
     // A key that has a record keeps it.
     let without_id =
-        || (claim.lacks_id && scene.found.is_none()).then(|| Reply::Error(missing_id::REFUSAL.into()));
-    match answer(claim, found, scene).or_else(forgotten).or_else(without_id) {
+        || (claim.lacks_id && input.found.is_none()).then(|| Reply::Error(missing_id::REFUSAL.into()));
+    match answer(claim, found, input).or_else(forgotten).or_else(without_id) {
         Some(reply @ Reply::Granted(_)) => Transition::keep(reply),
         Some(reply) if claim.terms.mode == Mode::Observe => Transition::keep(shadow(claim, Some(reply))),
-        Some(reply @ Reply::Spent(_)) => match found.and_then(|record| remember(record, scene)) {
+        Some(reply @ Reply::Spent(_)) => match found.and_then(|record| remember(record, input)) {
             Some(record) => Transition::put(reply, record),
             None => Transition::keep(reply),
         },
         Some(reply) => Transition::keep(reply),
-        None => grant(claim, found.filter(|record| is_retry(record, claim, scene)), scene),
+        None => grant(claim, found.filter(|record| is_retry(record, claim, input)), input),
     }
 }
 
 /// Whether the record yields to a corrected request: every holder vouched that nothing happened, so a different request
 /// may run. Revisions have a rule of their own.
-fn gives_way(record: &Record, claim: &Claim, scene: &Scene<'_>) -> bool {
+fn gives_way(record: &Record, claim: &Claim, input: &VerbInput<'_>) -> bool {
     let is_vouched = matches!(&record.state, State::Open(open) if open.cause == OpenCause::Vouched);
     let is_plain = record.history.is_none() && claim.revision.is_none();
     let was_no_request = record.awaits_claim() && matches!(record.state, State::Open(_));
     was_no_request
-        || (scene.rules().takes_corrected_request()
+        || (input.rules().takes_corrected_request()
             && is_vouched
             && is_plain
-            && !is_same_request(record, claim, scene.format))
+            && !is_same_request(record, claim, input.format))
 }
 
 /// Whether the claim is for the record's last revision, if it has revisions, and for its request.
-fn is_retry(record: &Record, claim: &Claim, scene: &Scene<'_>) -> bool {
+fn is_retry(record: &Record, claim: &Claim, input: &VerbInput<'_>) -> bool {
     last_revision(record) == claim.revision.map(Revision::number)
-        && is_same_request(record, claim, scene.format)
+        && is_same_request(record, claim, input.format)
 }
 
 fn last_revision(record: &Record) -> Option<u64> {
@@ -104,12 +104,12 @@ fn forms(claim: &Claim) -> Forms {
 
 /// The record with its memory renewed, if at most half of it is left. A key that is retried for ever therefore never
 /// runs again, and costs at most one entry per half memory.
-fn remember(record: &Record, scene: &Scene<'_>) -> Option<Record> {
+fn remember(record: &Record, input: &VerbInput<'_>) -> Option<Record> {
     let State::Spent(spent) = &record.state else { return None };
     let memory_ms = record.terms.memory_ms;
-    let is_late = spent.forgotten_at.left_at(scene.now()) <= memory_ms / 2;
-    (scene.rules().late_retry_renews_memory() && is_late).then(|| {
-        let forgotten_at = scene.now().after(memory_ms);
+    let is_late = spent.forgotten_at.left_at(input.now()) <= memory_ms / 2;
+    (input.rules().late_retry_renews_memory() && is_late).then(|| {
+        let forgotten_at = input.now().after(memory_ms);
         let mut record = record.with_spent(Spent { forgotten_at, ..spent.clone() });
         if let Some(history) = &mut record.history {
             history.keep_until(forgotten_at);
@@ -136,20 +136,20 @@ pub(crate) fn shadow(claim: &Claim, shadow_of: Option<Reply>) -> Reply {
 }
 
 /// The reply of the first matching row, or `None` if the claim should be granted.
-fn answer(claim: &Claim, found: Option<&Record>, scene: &Scene<'_>) -> Option<Reply> {
-    if is_too_old(claim, scene.now()) {
+fn answer(claim: &Claim, found: Option<&Record>, input: &VerbInput<'_>) -> Option<Reply> {
+    if is_too_old(claim, input.now()) {
         return Some(Reply::TooOld);
     }
     let record = found?;
     if let (State::InDoubt(doubt), true) = (&record.state, record.awaits_claim()) {
         return Some(in_doubt(record, doubt, Blob::default()));
     }
-    if is_retry(record, claim, scene) {
-        return answer_retry(claim, record, scene);
+    if is_retry(record, claim, input) {
+        return answer_retry(claim, record, input);
     }
     match (claim.revision, record.revisions()) {
         (Some(asked), Some(kept)) if asked.number() != kept.last || record.is_void() => {
-            answer_revision(asked, kept, record, scene)
+            answer_revision(asked, kept, record, input)
         }
         (Some(_), None) | (None, Some(_)) => {
             Some(Reply::Mismatch(Mismatch { algorithm: false, fields: Vec::new(), revision: true }))
@@ -159,12 +159,17 @@ fn answer(claim: &Claim, found: Option<&Record>, scene: &Scene<'_>) -> Option<Re
 }
 
 /// The rows for another request than the last one of a record with revisions.
-fn answer_revision(asked: Revision, kept: Revisions, record: &Record, scene: &Scene<'_>) -> Option<Reply> {
+fn answer_revision(
+    asked: Revision,
+    kept: Revisions,
+    record: &Record,
+    input: &VerbInput<'_>,
+) -> Option<Reply> {
     let (revision, current) = (asked.number(), kept.current);
     let superseded = Reply::Superseded(Superseded { current });
     match &record.state {
         _ if Some(revision) <= current => Some(superseded),
-        State::Claimed(claimed) => Some(in_flight(record, claimed, scene)),
+        State::Claimed(claimed) => Some(in_flight(record, claimed, input)),
         // The checkpoint belongs to the other request.
         State::InDoubt(doubt) => Some(in_doubt(record, doubt, Blob::default())),
         _ if kept.supersede(revision) || (revision < kept.last && !record.is_void()) => Some(superseded),
@@ -177,13 +182,13 @@ fn answer_revision(asked: Revision, kept: Revisions, record: &Record, scene: &Sc
 }
 
 /// The rows for the record's own request.
-fn answer_retry(claim: &Claim, record: &Record, scene: &Scene<'_>) -> Option<Reply> {
+fn answer_retry(claim: &Claim, record: &Record, input: &VerbInput<'_>) -> Option<Reply> {
     // The claim may be a stranger's.
     let is_unchecked = record.imported == Some(Matching::Unknown);
     match &record.state {
         State::Claimed(claimed) => {
-            let own = record.nonce == claim.nonce && record.principal == *scene.principal;
-            Some(if own { recover(record, claimed, scene) } else { in_flight(record, claimed, scene) })
+            let own = record.nonce == claim.nonce && record.principal == *input.principal;
+            Some(if own { recover(record, claimed, input) } else { in_flight(record, claimed, input) })
         }
         State::Open(open) if record.nonce == claim.nonce => Some(Reply::Ended(ended(open))),
         // An import may have brought a later revision since the last attempt.
@@ -210,11 +215,11 @@ fn is_too_old(claim: &Claim, now: LogTime) -> bool {
 
 /// Whether a claim that would be granted may have run under a shorter memory. An earlier grant of its request shows that it has
 /// not; a placeholder was made without looking.
-fn may_be_forgotten(claim: &Claim, found: Option<&Record>, scene: &Scene<'_>) -> bool {
+fn may_be_forgotten(claim: &Claim, found: Option<&Record>, input: &VerbInput<'_>) -> bool {
     let was_granted = |record: &Record| {
-        is_retry(record, claim, scene) && !record.ancestry().suspect.is_some_and(|it| it.is_placeholder)
+        is_retry(record, claim, input) && !record.ancestry().suspect.is_some_and(|it| it.is_placeholder)
     };
-    claim.forgotten_at.is_some_and(|at| at.has_passed_at(scene.now())) && !found.is_some_and(was_granted)
+    claim.forgotten_at.is_some_and(|at| at.has_passed_at(input.now())) && !found.is_some_and(was_granted)
 }
 
 pub(crate) fn too_old_at(claim: &Claim, first_sent: LogTime) -> LogTime {
@@ -238,12 +243,12 @@ fn mismatch(record: &Record, claim: &Claim) -> Mismatch {
 }
 
 /// The same grant again, for a caller whose reply was lost.
-fn recover(record: &Record, claimed: &Claimed, scene: &Scene<'_>) -> Reply {
+fn recover(record: &Record, claimed: &Claimed, input: &VerbInput<'_>) -> Reply {
     Reply::Granted(Granted {
         token: record.token,
         attempt: record.attempt,
         lease_ms: claimed.lease_ms,
-        lease_left_ms: claimed.deadline.left_at(scene.stamp),
+        lease_left_ms: claimed.deadline.left_at(input.stamp),
         checkpoint: some_checkpoint(&claimed.checkpoint),
         takeover: record.attempt > 1,
         // A mark that came with the grant says nothing about an effect: the caller has not seen the grant yet.
@@ -251,12 +256,12 @@ fn recover(record: &Record, claimed: &Claimed, scene: &Scene<'_>) -> Reply {
         recovered: true,
         shadow_of: None,
         previous: current_revision(record),
-        marked: claimed.marked && scene.rules().marks_within_claim(),
+        marked: claimed.marked && input.rules().marks_within_claim(),
     })
 }
 
-fn in_flight(record: &Record, claimed: &Claimed, scene: &Scene<'_>) -> Reply {
-    let lease_left_ms = claimed.deadline.left_at(scene.stamp);
+fn in_flight(record: &Record, claimed: &Claimed, input: &VerbInput<'_>) -> Reply {
+    let lease_left_ms = claimed.deadline.left_at(input.stamp);
     Reply::InFlight(InFlight {
         attempt: record.attempt,
         lease_left_ms,
@@ -295,15 +300,15 @@ fn replay(record: &Record, completed: &Completed) -> Reply {
 }
 
 /// Grants the claim: as the first attempt of an incarnation, or as the next attempt on the open record `last`.
-fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition {
-    let token = match scene.next_token() {
+fn grant(claim: &Claim, last: Option<&Record>, input: &VerbInput<'_>) -> Transition {
+    let token = match input.next_token() {
         Ok(token) => token,
         Err(refusal) => return Transition::keep(Reply::Error(refusal)),
     };
-    let now = scene.now();
+    let now = input.now();
     let lease_ms = claim.lease_ms.min(claim.terms.max_hold_ms);
     let (checkpoint, prior) = match last.map(|record| &record.state) {
-        Some(State::Open(open)) => (open.checkpoint.clone(), prior(open, scene)),
+        Some(State::Open(open)) => (open.checkpoint.clone(), prior(open, input)),
         _ => (Blob::default(), Prior::Unmarked),
     };
     // The holder of a takeover first looks at what earlier attempts left, and must be free to go without a trace.
@@ -318,7 +323,7 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         prior_mark: prior.is_marked(),
         recovered: false,
         shadow_of: None,
-        previous: scene.found.and_then(current_revision),
+        previous: input.found.and_then(current_revision),
         marked,
     };
     let claimed = Claimed {
@@ -331,15 +336,15 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         prior,
         trace: claim.trace.clone(),
     };
-    let (fields, exact) = if scene.rules().compares_exact_form() {
+    let (fields, exact) = if input.rules().compares_exact_form() {
         (claim.fields.without_exact(), forms(claim).exact)
     } else {
         (claim.fields.clone(), None)
     };
     let plausible = |sent| if sent <= now.after(LAG_MAX_MS) { sent } else { now.after(AHEAD_MAX_MS) };
-    let queued = claim.dated.and_then(crate::Dated::queued).filter(|_| scene.rules().dates_by_queue());
+    let queued = claim.dated.and_then(crate::Dated::queued).filter(|_| input.rules().dates_by_queue());
     let first_sent =
-        claim.first_sent.filter(|_| scene.rules().remembers_dated_claims()).max(queued).map(plausible);
+        claim.first_sent.filter(|_| input.rules().remembers_dated_claims()).max(queued).map(plausible);
     let record = Record {
         fingerprint: claim.fingerprint,
         fields,
@@ -347,7 +352,7 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         token,
         nonce: claim.nonce,
         attempt: granted.attempt,
-        principal: scene.principal.clone(),
+        principal: input.principal.clone(),
         first_trace: last.map_or_else(|| claim.trace.clone(), |record| record.first_trace.clone()),
         value: claim.value,
         label: claim.label.clone(),
@@ -356,7 +361,7 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
         exact,
         release_reason: None,
         is_protected: last.is_some_and(|record| record.is_protected),
-        history: claim.revision.map(|revision| history(revision.number(), last, scene)),
+        history: claim.revision.map(|revision| history(revision.number(), last, input)),
         imported: None,
         may_give_up: marked,
         routed: None,
@@ -369,20 +374,20 @@ fn grant(claim: &Claim, last: Option<&Record>, scene: &Scene<'_>) -> Transition 
 }
 
 /// The revisions of the entity once this one is granted, as the next attempt on `last` or as a new request.
-fn history(revision: u64, last: Option<&Record>, scene: &Scene<'_>) -> Box<History> {
+fn history(revision: u64, last: Option<&Record>, input: &VerbInput<'_>) -> Box<History> {
     let continued = match last {
         Some(last) => last.history_of_next_attempt(),
-        None => scene.found.and_then(|found| found.history_of_next_request(revision, scene.now())),
+        None => input.found.and_then(|found| found.history_of_next_request(revision, input.now())),
     };
     continued.unwrap_or_else(|| Box::new(History::new(Revisions::first(revision))))
 }
 
 /// What the next attempt's record keeps about earlier attempts.
-fn prior(open: &Open, scene: &Scene<'_>) -> Prior {
+fn prior(open: &Open, input: &VerbInput<'_>) -> Prior {
     match open.cause {
-        OpenCause::Vouched if open.marked && scene.rules().vouches_after_mark() => Prior::VouchedMarked,
+        OpenCause::Vouched if open.marked && input.rules().vouches_after_mark() => Prior::VouchedMarked,
         _ if open.marked => Prior::Marked,
-        OpenCause::Vouched if scene.rules().takes_corrected_request() => Prior::Vouched,
+        OpenCause::Vouched if input.rules().takes_corrected_request() => Prior::Vouched,
         _ => Prior::Unmarked,
     }
 }

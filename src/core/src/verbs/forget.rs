@@ -9,30 +9,30 @@
 use crate::command::{Forget, ForgetMode};
 use crate::record::{Record, Spent, State};
 use crate::reply::Reply;
-use crate::transition::{Scene, Transition};
+use crate::transition::{Transition, VerbInput};
 use crate::verbs::Owner;
 
-pub(crate) fn apply(forget: &Forget, scene: &Scene<'_>) -> Transition {
-    let record = match scene.owner(forget.token) {
+pub(crate) fn apply(forget: &Forget, input: &VerbInput<'_>) -> Transition {
+    let record = match input.owner(forget.token) {
         Owner::Shadow => return Transition::keep(Reply::Ignored),
         Owner::Absent => return Transition::keep(Reply::Forgotten),
         Owner::Other => return Transition::keep(Reply::Changed),
         Owner::Own(record) => record,
     };
     let drops_conflict =
-        scene.rules().keeps_unseen_runs() && forget.mode == ForgetMode::Reset && record.conflicts().is_some();
+        input.rules().keeps_unseen_runs() && forget.mode == ForgetMode::Reset && record.conflicts().is_some();
     if (matches!(record.state, State::Claimed(_)) || drops_conflict) && !forget.force {
         return Transition::keep(Reply::Changed);
     }
     match forget.mode {
         ForgetMode::Reset => Transition::remove(Reply::Forgotten),
-        ForgetMode::Erase => erase(record, scene),
+        ForgetMode::Erase => erase(record, input),
     }
 }
 
-fn erase(record: &Record, scene: &Scene<'_>) -> Transition {
-    let now = scene.now();
-    let stays_listed = scene.rules().lists_erased_doubts() && record.is_doubtful();
+fn erase(record: &Record, input: &VerbInput<'_>) -> Transition {
+    let now = input.now();
+    let stays_listed = input.rules().lists_erased_doubts() && record.is_doubtful();
     let spent = match &record.state {
         State::Spent(spent) => spent.clone(),
         State::Completed(completed) => record.expire(completed),

@@ -7,14 +7,14 @@ use crate::bytes::Blob;
 use crate::nonce::Nonce;
 use crate::record::{Open, OpenCause, State};
 use crate::reply::Reply;
-use crate::transition::{Scene, Transition};
+use crate::transition::{Transition, VerbInput};
 
-pub(crate) fn apply(nonce: Nonce, scene: &Scene<'_>) -> Transition {
-    match scene.found {
+pub(crate) fn apply(nonce: Nonce, input: &VerbInput<'_>) -> Transition {
+    match input.found {
         Some(record)
-            if record.may_give_up && record.nonce == nonce && record.principal == *scene.principal =>
+            if record.may_give_up && record.nonce == nonce && record.principal == *input.principal =>
         {
-            let (since, checkpoint) = (scene.now(), Blob::default());
+            let (since, checkpoint) = (input.now(), Blob::default());
             let open = Open { cause: OpenCause::Vouched, since, checkpoint, marked: false };
             Transition::put(Reply::Released, record.with_state(State::Open(open)))
         }

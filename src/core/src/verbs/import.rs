@@ -11,14 +11,14 @@ use crate::record::{History, Matching, OpenCause, Record, State};
 use crate::reply::{Exists, Reply};
 use crate::time::LogTime;
 use crate::time_conversion::Lag;
-use crate::transition::{Scene, Transition};
+use crate::transition::{Transition, VerbInput};
 use std::cmp::Ordering;
 
 /// How far an imported time may be after log time, ms: clocks differ by that much, but time zones by more.
 const AHEAD_MAX_MS: u64 = 5 * 60 * 1000;
 
-pub(crate) fn apply(import: &Import, scene: &Scene<'_>) -> Transition {
-    let transition = decide(&import.record, scene);
+pub(crate) fn apply(import: &Import, input: &VerbInput<'_>) -> Transition {
+    let transition = decide(&import.record, input);
     if import.dry_run { Transition::keep(transition.reply) } else { transition }
 }
 
@@ -32,24 +32,24 @@ impl Import {
     }
 }
 
-fn decide(imported: &Record, scene: &Scene<'_>) -> Transition {
-    let ahead_ms = imported.state.since().left_at(scene.now());
+fn decide(imported: &Record, input: &VerbInput<'_>) -> Transition {
+    let ahead_ms = imported.state.since().left_at(input.now());
     if ahead_ms > AHEAD_MAX_MS {
         let why = "more than 5 minutes in the future: check the time zone";
         return Transition::keep(Reply::Error(Invalid::new("completed_at", why).into()));
     }
-    let token = match scene.next_token() {
+    let token = match input.next_token() {
         Ok(token) => token,
         Err(refusal) => return Transition::keep(Reply::Error(refusal)),
     };
     let brought = earlier(Record { incarnation: token, token, ..imported.clone() }, ahead_ms);
-    let Some(new) = brought.settle(scene.now()) else { return Transition::keep(Reply::TooOld) };
-    let Some(found) = scene.found else {
+    let Some(new) = brought.settle(input.now()) else { return Transition::keep(Reply::TooOld) };
+    let Some(found) = input.found else {
         return Transition::put(Reply::Imported(new.state.kind()), new.into_owned());
     };
     // A result is compared even if its retention is over.
     let (is_replaced, same) =
-        (replaces(&new, found) || answers_gap(&new, found, scene), is_same(&brought, found));
+        (replaces(&new, found) || answers_gap(&new, found, input), is_same(&brought, found));
     let mut record = if is_replaced { joined(&new, found) } else { joined(found, &new) };
     if same && !is_replaced {
         lengthen_memory(&mut record, &new);
@@ -135,10 +135,10 @@ fn replaces(new: &Record, found: &Record) -> bool {
 }
 
 /// Whether the import tells of a run for which a gap has only raised a doubt. Closing the gap would release that doubt.
-fn answers_gap(new: &Record, found: &Record, scene: &Scene<'_>) -> bool {
+fn answers_gap(new: &Record, found: &Record, input: &VerbInput<'_>) -> bool {
     let may_have_run = matches!(new.state, State::Completed(_) | State::Spent(_) | State::InDoubt(_));
     let is_plain = found.conflicts().is_none() && !found.ancestry().needs_verdict;
-    scene.rules().every_loss_is_a_gap()
+    input.rules().every_loss_is_a_gap()
         && found.gap_doubt().is_some()
         && is_plain
         && may_have_run

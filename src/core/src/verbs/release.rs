@@ -9,22 +9,22 @@ use crate::command::Release;
 use crate::formats::FormatRules;
 use crate::record::{Claimed, InDoubt, Open, OpenCause, Prior, Record, State};
 use crate::reply::Reply;
-use crate::transition::{Scene, Transition};
+use crate::transition::{Transition, VerbInput};
 use crate::verbs::Owner;
 
-pub(crate) fn apply(release: &Release, scene: &Scene<'_>) -> Transition {
-    let record = match scene.owner(release.token) {
+pub(crate) fn apply(release: &Release, input: &VerbInput<'_>) -> Transition {
+    let record = match input.owner(release.token) {
         Owner::Shadow => return Transition::keep(Reply::Ignored),
         Owner::Absent | Owner::Other => return Transition::keep(Reply::Fenced),
         Owner::Own(record) => record,
     };
     let open = |cause: OpenCause, checkpoint: &Blob, marked: bool| {
-        let open = Open { cause, since: scene.now(), checkpoint: checkpoint.clone(), marked };
-        released(record, State::Open(open), release, scene)
+        let open = Open { cause, since: input.now(), checkpoint: checkpoint.clone(), marked };
+        released(record, State::Open(open), release, input)
     };
     match &record.state {
         State::Claimed(claimed) => {
-            let vouched = is_vouched(record, claimed, scene.rules());
+            let vouched = is_vouched(record, claimed, input.rules());
             let cause = if vouched { OpenCause::Vouched } else { OpenCause::Released };
             open(cause, &claimed.checkpoint, claimed.marked)
         }
@@ -53,8 +53,8 @@ fn is_vouched(record: &Record, claimed: &Claimed, rules: FormatRules) -> bool {
 }
 
 /// Ends a claim whose effect may or may not have happened.
-pub(crate) fn apply_unknown(release: &Release, scene: &Scene<'_>) -> Transition {
-    let record = match scene.owner(release.token) {
+pub(crate) fn apply_unknown(release: &Release, input: &VerbInput<'_>) -> Transition {
+    let record = match input.owner(release.token) {
         Owner::Shadow => return Transition::keep(Reply::Ignored),
         Owner::Absent | Owner::Other => return Transition::keep(Reply::Fenced),
         Owner::Own(record) => record,
@@ -71,14 +71,14 @@ pub(crate) fn apply_unknown(release: &Release, scene: &Scene<'_>) -> Transition 
         State::InDoubt(_) => return Transition::keep(Reply::Released),
         State::Completed(_) | State::Spent(_) => return Transition::keep(Reply::Fenced),
     };
-    let (since, checkpoint) = (scene.now(), checkpoint.clone());
+    let (since, checkpoint) = (input.now(), checkpoint.clone());
     let doubt = InDoubt { claimed_at, since, checkpoint, marked: true };
-    released(record, State::InDoubt(doubt), release, scene)
+    released(record, State::InDoubt(doubt), release, input)
 }
 
 /// Puts the record into the state that a release leads to, with the holder's reason.
-fn released(record: &Record, state: State, release: &Release, scene: &Scene<'_>) -> Transition {
+fn released(record: &Record, state: State, release: &Release, input: &VerbInput<'_>) -> Transition {
     let release_reason =
-        release.reason.clone().filter(|reason| scene.rules().keeps_release_reason() && !reason.is_empty());
+        release.reason.clone().filter(|reason| input.rules().keeps_release_reason() && !reason.is_empty());
     Transition::put(Reply::Released, Record { release_reason, ..record.with_state(state) })
 }

@@ -6,15 +6,15 @@
 use crate::command::Renew;
 use crate::record::{Claimed, Record, State};
 use crate::reply::{Renewed, Reply};
-use crate::transition::{Scene, Transition};
+use crate::transition::{Transition, VerbInput};
 use crate::verbs::Owner;
 
-pub(crate) fn apply(renew: &Renew, scene: &Scene<'_>) -> Transition {
-    match scene.owner(renew.token) {
+pub(crate) fn apply(renew: &Renew, input: &VerbInput<'_>) -> Transition {
+    match input.owner(renew.token) {
         Owner::Shadow => Transition::keep(Reply::Ignored),
         Owner::Absent | Owner::Other => Transition::keep(Reply::Fenced),
         Owner::Own(record) => match &record.state {
-            State::Claimed(claimed) => extend(renew, record, claimed, scene),
+            State::Claimed(claimed) => extend(renew, record, claimed, input),
             State::Open(_) | State::InDoubt(_) | State::Completed(_) | State::Spent(_) => {
                 Transition::keep(Reply::Fenced)
             }
@@ -22,13 +22,13 @@ pub(crate) fn apply(renew: &Renew, scene: &Scene<'_>) -> Transition {
     }
 }
 
-fn extend(renew: &Renew, record: &Record, claimed: &Claimed, scene: &Scene<'_>) -> Transition {
+fn extend(renew: &Renew, record: &Record, claimed: &Claimed, input: &VerbInput<'_>) -> Transition {
     let mut next = claimed.clone();
     let latest = claimed.claimed_at.after(record.terms.max_hold_ms);
-    let deadline = scene.now().after(renew.lease_ms).min(latest);
+    let deadline = input.now().after(renew.lease_ms).min(latest);
     if deadline > claimed.deadline {
         next.deadline = deadline;
-        next.lease_ms = deadline.left_at(scene.now());
+        next.lease_ms = deadline.left_at(input.now());
     }
     if renew.seq > claimed.renewal_seq {
         next.renewal_seq = renew.seq;
@@ -39,7 +39,7 @@ fn extend(renew: &Renew, record: &Record, claimed: &Claimed, scene: &Scene<'_>) 
     }
     let reply = Reply::Renewed(Renewed {
         deadline: next.deadline,
-        lease_left_ms: next.deadline.left_at(scene.stamp),
+        lease_left_ms: next.deadline.left_at(input.stamp),
         marked: next.marked,
     });
     if next == *claimed && !record.may_give_up {

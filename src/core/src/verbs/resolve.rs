@@ -13,11 +13,11 @@ use crate::outcome::OutcomeClass;
 use crate::record::{Completed, InDoubt, Open, OpenCause, Record, Resolution, Spent, State};
 use crate::reply::Reply;
 use crate::seen_doubt::{GapsOver, IfUnchanged};
-use crate::transition::{Scene, Transition};
+use crate::transition::{Transition, VerbInput};
 use crate::verbs::{Owner, complete};
 
-pub(crate) fn apply(resolve: &Resolve, scene: &Scene<'_>) -> Transition {
-    let record = match scene.owner(resolve.token) {
+pub(crate) fn apply(resolve: &Resolve, input: &VerbInput<'_>) -> Transition {
+    let record = match input.owner(resolve.token) {
         Owner::Shadow => return Transition::keep(Reply::Ignored),
         Owner::Other => return Transition::keep(Reply::Fenced),
         Owner::Absent => return Transition::keep(Reply::NotInDoubt),
@@ -25,15 +25,15 @@ pub(crate) fn apply(resolve: &Resolve, scene: &Scene<'_>) -> Transition {
     };
     let state = match &record.state {
         State::Claimed(_) => return Transition::keep(Reply::NotInDoubt),
-        State::Spent(_) if scene.rules().lists_erased_doubts() && record.is_erased_doubt() => {
+        State::Spent(_) if input.rules().lists_erased_doubts() && record.is_erased_doubt() => {
             match &resolve.verdict {
                 Verdict::Correct(it) if it.replaces == Spent::ERASED => {
-                    State::Completed(completed(&it.complete, scene))
+                    State::Completed(completed(&it.complete, input))
                 }
                 _ => return Transition::keep(Reply::NotInDoubt),
             }
         }
-        State::InDoubt(doubt) => decided(&resolve.verdict, doubt, scene),
+        State::InDoubt(doubt) => decided(&resolve.verdict, doubt, input),
         State::Open(_) | State::Completed(_) | State::Spent(_) => {
             let Some(last) = own_resolution(resolve, record) else {
                 return Transition::keep(Reply::NotInDoubt);
@@ -41,7 +41,7 @@ pub(crate) fn apply(resolve: &Resolve, scene: &Scene<'_>) -> Transition {
             if last.verdict_digest == resolve.verdict.digest() {
                 return Transition::keep(Reply::Resolved);
             }
-            match corrected(&resolve.verdict, &record.state, scene) {
+            match corrected(&resolve.verdict, &record.state, input) {
                 Some(corrected) => State::Completed(corrected),
                 None => return Transition::keep(Reply::NotInDoubt),
             }
@@ -59,19 +59,19 @@ pub(crate) fn apply(resolve: &Resolve, scene: &Scene<'_>) -> Transition {
     let resolution = Resolution {
         token: resolve.token,
         verdict_digest: resolve.verdict.digest(),
-        at: scene.now(),
-        principal: scene.principal.clone(),
+        at: input.now(),
+        principal: input.principal.clone(),
         reason: resolve.reason.clone(),
     };
     Transition::put(Reply::Resolved, Record { resolution: Some(resolution), ..record })
 }
 
 /// The same, for a doubt that is as it was seen. Gaps are checked where they are known.
-pub(crate) fn apply_seen(verdict: &IfUnchanged<Resolve>, scene: &Scene<'_>) -> Transition {
-    if verdict.is_outdated(scene.found, &GapsOver::default()) {
+pub(crate) fn apply_seen(verdict: &IfUnchanged<Resolve>, input: &VerbInput<'_>) -> Transition {
+    if verdict.is_outdated(input.found, &GapsOver::default()) {
         Transition::keep(Reply::Changed)
     } else {
-        apply(&verdict.resolve, scene)
+        apply(&verdict.resolve, input)
     }
 }
 
@@ -81,13 +81,13 @@ fn own_resolution<'a>(resolve: &Resolve, record: &'a Record) -> Option<&'a Resol
 }
 
 /// The new state of a record in doubt.
-fn decided(verdict: &Verdict, doubt: &InDoubt, scene: &Scene<'_>) -> State {
+fn decided(verdict: &Verdict, doubt: &InDoubt, input: &VerbInput<'_>) -> State {
     match verdict {
-        Verdict::Complete(complete) => State::Completed(completed(complete, scene)),
-        Verdict::Correct(correction) => State::Completed(completed(&correction.complete, scene)),
+        Verdict::Complete(complete) => State::Completed(completed(complete, input)),
+        Verdict::Correct(correction) => State::Completed(completed(&correction.complete, input)),
         Verdict::Release => State::Open(Open {
             cause: OpenCause::Resolved,
-            since: scene.now(),
+            since: input.now(),
             checkpoint: doubt.checkpoint.clone(),
             marked: doubt.marked,
         }),
@@ -95,14 +95,14 @@ fn decided(verdict: &Verdict, doubt: &InDoubt, scene: &Scene<'_>) -> State {
 }
 
 /// The replacement for an outcome decided by a resolve, if the verdict names that outcome.
-fn corrected(verdict: &Verdict, state: &State, scene: &Scene<'_>) -> Option<Completed> {
+fn corrected(verdict: &Verdict, state: &State, input: &VerbInput<'_>) -> Option<Completed> {
     let (Verdict::Correct(correction), State::Completed(wrong)) = (verdict, state) else { return None };
     (correction.replaces == wrong.digest).then(|| {
-        let right = completed(&correction.complete, scene);
+        let right = completed(&correction.complete, input);
         Completed { expires_at: right.expires_at.max(wrong.expires_at), ..right }
     })
 }
 
-fn completed(verdict: &VerdictComplete, scene: &Scene<'_>) -> Completed {
-    complete::completed(&verdict.outcome, verdict.retention_ms, scene.now())
+fn completed(verdict: &VerdictComplete, input: &VerbInput<'_>) -> Completed {
+    complete::completed(&verdict.outcome, verdict.retention_ms, input.now())
 }

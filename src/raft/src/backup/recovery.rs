@@ -1,12 +1,12 @@
 //! What a node does for an operator who recovers shards that have lost their quorum.
 //!
-//! A data shard is recovered by a change of the map, which its node then carries out ([`crate::shard::replica::seed`]).
+//! A data shard is recovered by a change of the map, which its node then carries out ([`crate::shard::replica::restore`]).
 //! The meta shard cannot publish its own recovery: one node takes the new map directly, and the others get it from there.
 
 use crate::cluster::map_edit::{EditError, prove};
 use crate::router::Router;
 use crate::shard::replica::replicas::Replicas;
-use crate::shard::replica::seed;
+use crate::shard::replica::restore;
 use crate::shard::tasks::health_watch::of_group;
 use hapax_core::WallTime;
 use hapax_host::env::blocking;
@@ -43,7 +43,7 @@ pub fn inventory(replicas: &Replicas) -> Result<Inventory, MapError> {
 
 fn describe(replicas: &Replicas, id: GroupId) -> StoredReplica {
     let context = replicas.context();
-    let last = seed::source(&context.log, &context.records, id).ok().and_then(|(records, log)| {
+    let last = restore::source(&context.log, &context.records, id).ok().and_then(|(records, log)| {
         match log.and_then(|log| log.state().ok()) {
             // A seed that is still being written has only a part of its source.
             Some(log) if log.vote.is_none() => None,

@@ -55,9 +55,9 @@ impl KnownPast {
     }
 
     /// Adds what another node of the cluster knows.
-    pub(crate) fn hear(&mut self, theirs: &Past, now: WallTime) {
-        self.past.remembered.hear(&theirs.remembered, &Prefix::ALL, (now, None), &self.policies.memories);
-        self.past.shared.hear(&theirs.shared);
+    pub(crate) fn merge(&mut self, theirs: &Past, now: WallTime) {
+        self.past.remembered.merge(&theirs.remembered, &Prefix::ALL, (now, None), &self.policies.memories);
+        self.past.shared.merge(&theirs.shared);
     }
 
     /// Adds what another region remembers under a prefix. It has granted nothing after `end`, if that is known.
@@ -68,7 +68,7 @@ impl KnownPast {
         now: WallTime,
         end: Option<WallTime>,
     ) {
-        self.past.remembered.hear(theirs, prefix, (now, end), &self.policies.memories);
+        self.past.remembered.merge(theirs, prefix, (now, end), &self.policies.memories);
     }
 
     /// Notes the policies that are in force from `now` on.

@@ -9,7 +9,7 @@
 //! | [`plan`], [`planner`] | what should change: lost and drained nodes, replication, even loads |
 //! | [`moves`], [`voter_changes`] | moves the groups that this node leads to their rows |
 //! | [`splits`] | splits the shards that this node leads |
-//! | [`repair`] | replaces this node's damaged replicas |
+//! | [`replace_damaged`] | replaces this node's damaged replicas |
 //! | [`moved_nodes`] | finds nodes that have moved, without a quorum |
 //! | [`peer_state`] | what this node shares with its peers, from before the cluster is formed |
 //! | [`status`] | the status of this node and its replicas |
@@ -25,7 +25,7 @@ mod namesakes;
 pub mod peer_state;
 pub mod plan;
 pub mod planner;
-pub mod repair;
+pub mod replace_damaged;
 pub mod splits;
 pub mod status;
 #[cfg(test)]

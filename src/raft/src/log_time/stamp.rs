@@ -17,7 +17,7 @@
 
 use hapax_core::LogTime;
 use hapax_store::log::LogPosition;
-use hapax_wire::peer::Begun;
+use hapax_wire::peer::ProcessStart;
 
 /// The longest jump that a cold start may make by itself, ms.
 pub const JUMP_MAX_MS: u64 = 7 * 24 * 3600 * 1000;
@@ -81,9 +81,9 @@ impl ShardClock {
 
     /// The start of this process, which has been running for `up_ms`.
     #[must_use]
-    pub fn begun(&self, up_ms: u64) -> Begun {
+    pub fn begun(&self, up_ms: u64) -> ProcessStart {
         let held = self.begun.unwrap_or(NO_POSITION);
-        Begun { term: held.term, index: held.index, up_ms }
+        ProcessStart { term: held.term, index: held.index, up_ms }
     }
 
     /// The term of the leader whose time the anchor is.
@@ -377,7 +377,7 @@ mod tests {
         // A leader after the known one may have started late.
         clock.open(Some(LogPosition { term: 4, index: 9 }));
         assert_eq!(clock.stamp(20_700, None), None);
-        assert_eq!(clock.begun(5), Begun { term: 3, index: 8, up_ms: 5 }, "when the process began");
+        assert_eq!(clock.begun(5), ProcessStart { term: 3, index: 8, up_ms: 5 }, "when the process began");
     }
 
     #[test]

@@ -12,7 +12,7 @@ use hapax_core::split::{self, Attempt, Child, Next, Order, ShardSplit, Slice, Sp
 use hapax_core::{Address, Ask, LogTime, Record, Records, Reply, ShardState, State, WallTime, apply_entry};
 use hapax_raft::base::codec::encode_payload;
 use hapax_raft::base::types::{Payload, Proposal};
-use hapax_raft::shard::replica::seed::SeedWriter;
+use hapax_raft::shard::replica::restore::SeedWriter;
 use hapax_raft::shard::replica::split_step::{self, StepError};
 use hapax_store::codec::batch::{decode_batch, encode_batch};
 use hapax_store::log::{GroupId, LogEntry, LogPosition};

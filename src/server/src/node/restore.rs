@@ -22,7 +22,7 @@ use hapax_raft::base::config::FJALL_REPLICAS_MAX;
 use hapax_raft::base::current_map;
 use hapax_raft::base::security::Security;
 use hapax_raft::founding_record::record::Record;
-use hapax_raft::shard::replica::seed::SeedWriter;
+use hapax_raft::shard::replica::restore::SeedWriter;
 use hapax_wire::ClusterId;
 use hapax_wire::map::{Map, MapNode, Row, Site, Standing};
 use hapax_wire::version::VERSION_OF_GAPS;

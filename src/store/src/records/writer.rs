@@ -278,7 +278,7 @@ impl RecordWriter {
             return Ok(if closing { Due::No } else { Due::In(IDLE_INTERVAL_MS) });
         }
         let rest = || {
-            if !self.hurries() {
+            if !self.is_urgent() {
                 self.shared.signal.rest(BATCH_PAUSE_MAX);
             }
         };
@@ -309,7 +309,7 @@ impl RecordWriter {
 
     /// Whether a caller waits for a batch, its end or a sync, or a shard has collected half of its next batch: if the
     /// writer paused until the batch is complete, the shard would be overfull shortly after.
-    fn hurries(&self) -> bool {
+    fn is_urgent(&self) -> bool {
         let half = self.shared.config.batch().0 / 2;
         let is_due = |pending: Pending| {
             pending.flush_wanted || pending.replacement_waits || pending.changed_bytes >= half
@@ -415,7 +415,7 @@ mod tests {
         let address = |n| Address::new(&tenant, &operation, &Key::new(format!("k{n}")).expect("valid"));
         let mut changes =
             (0..).map(|n| shard.apply([(address(n), Change::default())], AppliedMeta::default()));
-        let at = changes.by_ref().map(|()| shard.pending().changed_bytes).find(|_| writer.hurries());
+        let at = changes.by_ref().map(|()| shard.pending().changed_bytes).find(|_| writer.is_urgent());
         assert!(at.is_some_and(|bytes| (50_000..60_000).contains(&bytes)), "{at:?}");
         assert!(shard.has_room(Purpose::Begin));
         let defaults = RecordConfig::default();

@@ -34,13 +34,13 @@ pub struct ShardTime {
     /// process or an earlier one since its machine was started.
     pub time: Option<LogTime>,
     /// When the replica's process was started.
-    pub begun: Begun,
+    pub begun: ProcessStart,
 }
 fields!(ShardTime { shard, time, begun });
 
 /// When the process of a replica was started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Begun {
+pub struct ProcessStart {
     /// The term of the last stamped entry in the replica's log at that time; 0 if there was none.
     pub term: u64,
     /// The index of that entry; 0 if there was none.
@@ -48,4 +48,4 @@ pub struct Begun {
     /// How long the process has been running, ms of its machine's boot clock.
     pub up_ms: u64,
 }
-fields!(Begun { term, index, up_ms });
+fields!(ProcessStart { term, index, up_ms });

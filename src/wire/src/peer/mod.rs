@@ -44,7 +44,7 @@ pub use ballot::Ballot;
 pub use beats::{Beat, BeatReplies, BeatReply, Beats};
 pub use body::{Body, PeerBody, PeerFrame, put};
 pub use boot_records::{BootRecord, BootReport, BootReportAsk, BootReportReply, KnownBootRecord};
-pub use clock::{Begun, Clock, ClockReply, ShardTime};
+pub use clock::{Clock, ClockReply, ProcessStart, ShardTime};
 pub use content::{ContentAsk, ContentReply};
 pub use digests::{DigestPoint, Digests, DigestsAsk, DigestsOf, ShardDigests};
 pub use entry::Entry;

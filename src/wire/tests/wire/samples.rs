@@ -27,14 +27,14 @@ use hapax_wire::client::{
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::{Change, Map, PackedPolicies, SettingsUpdate, ShardsUpdate, Site, Standing};
 use hapax_wire::peer::{
-    Append, AppendOutcome, AppendReply, Ballot, Beat, BeatReplies, BeatReply, Beats, Begun, BootRecord,
-    BootReport, BootReportAsk, BootReportReply, Channel, Clock, ClockReply, DigestPoint, Digests, DigestsAsk,
-    DigestsOf, Entry, Follower, FollowsAsk, FollowsOf, FollowsReply, Forward, ForwardCancel, ForwardReplies,
-    Forwarded, ForwardedAnswer, Health, HealthAsk, JoinAsk, KnownBootRecord, Load, LoadAsk,
-    MapAsk as PeerMapAsk, MapReply, MeetAsk, MeetReply, PeerBody, PeerFrame, PeerHello, PeerStatus,
-    PeerStatusAsk, PeerWelcome, Position, Refused, Roster, RosterAsk, RosterNode, RosterReply, RosterShard,
-    Setting, ShardDigests, ShardTime, SnapshotAsk, SnapshotChunk, SnapshotEnd, SnapshotOpen, SnapshotReply,
-    Transfer, TransferReply, Vote, VoteAnswer, VoteReply,
+    Append, AppendOutcome, AppendReply, Ballot, Beat, BeatReplies, BeatReply, Beats, BootRecord, BootReport,
+    BootReportAsk, BootReportReply, Channel, Clock, ClockReply, DigestPoint, Digests, DigestsAsk, DigestsOf,
+    Entry, Follower, FollowsAsk, FollowsOf, FollowsReply, Forward, ForwardCancel, ForwardReplies, Forwarded,
+    ForwardedAnswer, Health, HealthAsk, JoinAsk, KnownBootRecord, Load, LoadAsk, MapAsk as PeerMapAsk,
+    MapReply, MeetAsk, MeetReply, PeerBody, PeerFrame, PeerHello, PeerStatus, PeerStatusAsk, PeerWelcome,
+    Position, ProcessStart, Refused, Roster, RosterAsk, RosterNode, RosterReply, RosterShard, Setting,
+    ShardDigests, ShardTime, SnapshotAsk, SnapshotChunk, SnapshotEnd, SnapshotOpen, SnapshotReply, Transfer,
+    TransferReply, Vote, VoteAnswer, VoteReply,
 };
 use hapax_wire::peer::{
     ContentAsk, ContentReply, HttpAsk, HttpReply, NodeSite, SitesAsk, SitesReply, TelemetryAsk,
@@ -478,8 +478,8 @@ fn beat_replies() -> BeatReplies {
 
 fn clock_reply() -> ClockReply {
     let times = vec![
-        ShardTime { shard: 0, time: Some(LogTime(1_795_000_000_100)), begun: Begun::default() },
-        ShardTime { shard: 3, time: None, begun: Begun { term: 7, index: 41, up_ms: 86_400_000 } },
+        ShardTime { shard: 0, time: Some(LogTime(1_795_000_000_100)), begun: ProcessStart::default() },
+        ShardTime { shard: 3, time: None, begun: ProcessStart { term: 7, index: 41, up_ms: 86_400_000 } },
     ];
     ClockReply { wall_ms: 1_795_000_000_123, times }
 }

@@ -86,15 +86,15 @@ fn another_region_counts_under_its_prefix_and_until_its_end() {
     let (present, prefix) = (days(31, &[]), Prefix::new("acme").unwrap());
     let theirs = after(&[(0, &days(2, &[])), (10, &days(8, &[]))]);
     let mut ours = after(&[(0, &present)]);
-    ours.hear(&theirs, &prefix, (day(50), Some(day(20))), &present);
+    ours.merge(&theirs, &prefix, (day(50), Some(day(20))), &present);
 
     let found = [5, 15, 25].map(|sent| forgotten(&ours, "acme/m1", "pay", sent));
     assert_eq!(found, [Some(7), Some(23), None]);
     assert_eq!(forgotten(&ours, "beta", "pay", 5), None);
 
     let before = ours.clone();
-    ours.hear(&theirs, &prefix, (day(60), Some(day(20))), &present);
-    ours.hear(&before.under(&prefix, &present), &prefix, (day(60), None), &present);
+    ours.merge(&theirs, &prefix, (day(60), Some(day(20))), &present);
+    ours.merge(&before.under(&prefix, &present), &prefix, (day(60), None), &present);
     assert_eq!(ours, before);
 }
 

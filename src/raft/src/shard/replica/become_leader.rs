@@ -14,7 +14,7 @@
 use crate::base::observe::Anomaly;
 use crate::base::own_replicas::Placement;
 use crate::base::types::log_id;
-use crate::log_time::begun::{had_entry, started_after};
+use crate::log_time::process_start::{had_entry, started_after};
 use crate::log_time::stamp::ColdStart;
 use crate::shard::consensus::leadership::Leadership;
 use crate::shard::consensus::log_store::{newest_stamped, term_before};
@@ -28,7 +28,7 @@ use hapax_core::{Lag, LogTime};
 use hapax_host::stop::Stopping;
 use hapax_store::log::LogPosition;
 use hapax_wire::ids::ReplicaId;
-use hapax_wire::peer::{Begun, Clock, PeerBody, ShardTime};
+use hapax_wire::peer::{Clock, PeerBody, ProcessStart, ShardTime};
 use openraft::async_runtime::WatchReceiver;
 use std::sync::Arc;
 use std::time::Duration;
@@ -238,7 +238,7 @@ fn may_jump(
 ) -> bool {
     let own = shard.clock.lock().begun(context.clocks.up_ms(shard.env.clock.boot_ms()));
     let answered = answers.iter().map(|answer| (answer.replica, answer.begun));
-    let begun: Vec<(ReplicaId, Begun)> = answered.chain([(placement.replica, own)]).collect();
+    let begun: Vec<(ReplicaId, ProcessStart)> = answered.chain([(placement.replica, own)]).collect();
     // All of the log is applied, and this leader has not stamped an entry yet.
     let newest = newest_stamped(&context.log.group(placement.log_group())).ok().flatten();
     let started = newest.map(|newest| started_after(newest, &begun, read_ms)).unwrap_or_default();
@@ -281,7 +281,7 @@ struct Answer {
     replica: ReplicaId,
     is_behind: bool,
     time: Option<LogTime>,
-    begun: Begun,
+    begun: ProcessStart,
 }
 
 /// Asks replicas for the log time; the flag of each says whether it is behind. Those that do not answer are left out.

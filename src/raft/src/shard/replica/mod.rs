@@ -12,7 +12,7 @@ pub mod rebuild;
 pub mod rebuild_sources;
 pub mod replace_diverged;
 pub mod replicas;
-pub mod seed;
+pub mod restore;
 pub mod split_step;
 pub(crate) mod supervisor;
 

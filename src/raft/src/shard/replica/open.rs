@@ -14,7 +14,7 @@ use crate::shard::consensus::log_store::newest_stamped;
 use crate::shard::consensus::state::{AppliedState, ReplicaState};
 use crate::shard::context::Context;
 use crate::shard::replica::open_error::OpenError;
-use crate::shard::replica::{rebuild, seed};
+use crate::shard::replica::{rebuild, restore};
 use hapax_core::command::FORMAT;
 use hapax_core::{META_SHARD, ShardState};
 use hapax_host::stop::StopFlag;
@@ -55,11 +55,19 @@ pub async fn open(context: &Context, placement: &Placement, damaged: bool) -> Re
         let is_first_group = map.row(id.shard).is_some_and(|row| row.lineage.old.is_empty());
         match map.unopened(id.shard).filter(|_| is_first_group) {
             Some(attempt) => {
-                seed::begin_child(&context.log, &context.records, attempt, seed, counting).await?
+                restore::begin_child(&context.log, &context.records, attempt, seed, counting).await?
             }
             None => {
-                seed::recover(&context.log, &context.records, &map, id.shard, seed, may_have_routes, counting)
-                    .await?
+                restore::recover(
+                    &context.log,
+                    &context.records,
+                    &map,
+                    id.shard,
+                    seed,
+                    may_have_routes,
+                    counting,
+                )
+                .await?
             }
         }
     }

@@ -13,7 +13,7 @@ use openraft::errors::RaftError;
 pub enum OpenError {
     /// It is the first replica after a recovery, and cannot be written.
     #[error("the shard could not be recovered: {0}")]
-    Seed(#[from] crate::shard::replica::seed::SeedError),
+    Seed(#[from] crate::shard::replica::restore::SeedError),
     /// The log is damaged, or its disk failed.
     #[error(transparent)]
     Log(#[from] LogError),

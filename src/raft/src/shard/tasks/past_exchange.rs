@@ -92,14 +92,14 @@ fn connected(context: &Context) -> Vec<Arc<PeerLink>> {
 async fn exchange(context: &Context, link: &PeerLink, own: &Past) -> Option<Box<Past>> {
     let reply = link.ask(PastAsk(Box::new(own.clone())), ASK_BYTES, EXCHANGE_TIMEOUT).await.ok()?;
     let PeerBody::PastReply(PastReply(theirs)) = reply else { return None };
-    context.past.change(|known| known.hear(&theirs, now(context)));
+    context.past.change(|known| known.merge(&theirs, now(context)));
     Some(theirs)
 }
 
 /// Takes what a peer knows, and returns what this node does.
 #[must_use]
 pub fn answer(context: &Context, PastAsk(theirs): &PastAsk) -> PastReply {
-    context.past.change(|known| known.hear(theirs, now(context)));
+    context.past.change(|known| known.merge(theirs, now(context)));
     PastReply(Box::new(context.past.now().past.clone()))
 }
 

@@ -96,7 +96,7 @@ struct Run<'a> {
     config: WindowConfig,
     now: LogTime,
     /// Whether it must not pause.
-    hurries: &'a dyn Fn() -> bool,
+    is_urgent: &'a dyn Fn() -> bool,
 }
 
 /// What surrounds the rows of a job.
@@ -116,7 +116,7 @@ enum Kind {
 
 impl WindowedSpace {
     /// Does the next job, unless none is due or one is running. Returns whether it did.
-    pub(super) fn tend(&self, hurries: &dyn Fn() -> bool) -> bool {
+    pub(super) fn run_next_job(&self, is_urgent: &dyn Fn() -> bool) -> bool {
         let Some((config, mut work)) = self.config.zip(self.work.try_lock()) else { return false };
         work.remove_retired();
         let now = self.head.floor().newest();
@@ -129,10 +129,10 @@ impl WindowedSpace {
             return false;
         }
 
-        let done = Run { space: self, work: &mut work, config, now, hurries }.next();
+        let done = Run { space: self, work: &mut work, config, now, is_urgent }.next();
         work.settled = matches!(done, Ok(false)).then_some(facts);
         work.resting_turns = if matches!(done, Ok(true)) { 0 } else { RESTING_TURNS };
-        self.noted(done).unwrap_or(false)
+        self.handle_error(done).unwrap_or(false)
     }
 
     /// Seals the head, and rewrites every part that has something to reclaim.
@@ -142,9 +142,9 @@ impl WindowedSpace {
         let step = |step: &dyn Fn(&mut Run<'_>) -> Result<bool, StoreError>| {
             let mut work = self.work.lock();
             self.damage.get().cloned().map_or(Ok(()), Err)?;
-            let done = step(&mut Run { space: self, work: &mut work, config, now, hurries: &|| true });
+            let done = step(&mut Run { space: self, work: &mut work, config, now, is_urgent: &|| true });
             work.remove_retired();
-            self.noted(done)
+            self.handle_error(done)
         };
 
         // The second seal is for the open rows, if the first has finished an earlier one.
@@ -175,7 +175,7 @@ impl WindowedSpace {
     }
 
     /// Acts on the error of a job.
-    fn noted<T>(&self, done: Result<T, StoreError>) -> Result<T, StoreError> {
+    fn handle_error<T>(&self, done: Result<T, StoreError>) -> Result<T, StoreError> {
         match &done {
             Ok(_) | Err(StoreError::Closed) => {}
             Err(error) if error.is_damage() => {
@@ -486,7 +486,7 @@ impl Run<'_> {
         if written_bytes > SMALL_JOB_BYTES && self.space.head.merges().job_room().0 == 0 {
             return Err(StoreError::NoRoom);
         }
-        if !(self.hurries)() {
+        if !(self.is_urgent)() {
             self.space.head.merges().rest();
         }
         Ok(())

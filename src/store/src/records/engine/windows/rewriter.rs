@@ -71,14 +71,14 @@ impl Drop for Rewriter {
 }
 
 fn run(spaces: &Spaces, merges: &Merges) -> Result<(), StoreError> {
-    let hurries = || spaces.lock().values().any(|space| space.is_behind());
+    let is_urgent = || spaces.lock().values().any(|space| space.is_behind());
     while !merges.is_closed() {
         merges.check()?;
         let names: Vec<String> = spaces.lock().keys().cloned().collect();
         let mut has_worked = false;
         for name in names {
             let Some(space) = spaces.lock().get(&name).cloned() else { continue };
-            has_worked |= space.tend(&hurries);
+            has_worked |= space.run_next_job(&is_urgent);
         }
 
         if !has_worked {

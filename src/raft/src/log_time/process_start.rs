@@ -7,21 +7,21 @@
 
 use hapax_store::log::LogPosition;
 use hapax_wire::ids::ReplicaId;
-use hapax_wire::peer::Begun;
+use hapax_wire::peer::ProcessStart;
 
 /// Whether a replica's log held the entry at `last` when its process was started.
 #[must_use]
-pub fn had_entry(begun: &Begun, last: LogPosition) -> bool {
+pub fn had_entry(begun: &ProcessStart, last: LogPosition) -> bool {
     (begun.term, begun.index) >= (last.term, last.index)
 }
 
 /// The replicas that were certainly started after the entry at `last`. Their uptimes were read within `read_ms`; boot
 /// clocks may run up to a twentieth too fast or too slow.
 #[must_use]
-pub fn started_after(last: LogPosition, all: &[(ReplicaId, Begun)], read_ms: u64) -> Vec<ReplicaId> {
-    let had_entry = |begun: &Begun| had_entry(begun, last);
+pub fn started_after(last: LogPosition, all: &[(ReplicaId, ProcessStart)], read_ms: u64) -> Vec<ReplicaId> {
+    let had_entry = |begun: &ProcessStart| had_entry(begun, last);
     let longest = all.iter().map(|(_, begun)| begun).filter(|it| had_entry(it)).map(|it| it.up_ms).max();
-    let is_younger = |begun: &Begun| {
+    let is_younger = |begun: &ProcessStart| {
         let at_most = begun.up_ms.saturating_add(read_ms);
         longest.is_some_and(|longest| at_most.saturating_add(at_most / 8) <= longest)
     };
@@ -35,12 +35,12 @@ mod tests {
 
     const LAST: LogPosition = LogPosition { term: 3, index: 40 };
 
-    fn begun(term: u64, index: u64, up_ms: u64) -> Begun {
-        Begun { term, index, up_ms }
+    fn begun(term: u64, index: u64, up_ms: u64) -> ProcessStart {
+        ProcessStart { term, index, up_ms }
     }
 
     /// The number of replicas found.
-    fn started_after(last: LogPosition, all: &[Begun], read_ms: u64) -> usize {
+    fn started_after(last: LogPosition, all: &[ProcessStart], read_ms: u64) -> usize {
         let all: Vec<_> = (1..).map(ReplicaId::from_u64).zip(all.iter().copied()).collect();
         super::started_after(last, &all, read_ms).len()
     }
