@@ -11,23 +11,21 @@
 //! | [`log_time`] | stamps, clock readings, the clock file |
 //! | [`shard`] | the replicas of this node: consensus, serving, health, supervision |
 //! | [`router`] | which node answers a call, and forwarding |
-//! | [`cluster`] | formation, changes of the map, moves, status |
-//! | [`backup`] | export, recovery without a quorum, checks of stored data |
-//! | [`regions`] | votes and feeds between clusters |
-//! | [`inbound`] | the peer port: serves the requests of peers |
-//! | [`node`] | starts and stops all of it |
+//! | [`map_edit`] | publishes a new version of the map |
+//! | [`membership`] | moves the groups that this node leads to their rows in the map |
+//! | [`status`] | the status of this node and its replicas |
+//! | [`rpc`] | answers the entries, heartbeats, votes and snapshots of peers |
 //!
 //! openraft stays inside this crate: its types are named in [`base::types`], and its bytes never reach a disk or a peer.
 
-pub mod backup;
 pub mod base;
 pub mod boot_record;
-pub mod cluster;
 pub mod founding_record;
-pub mod inbound;
 pub mod log_time;
-pub mod node;
-pub mod regions;
+pub mod map_edit;
+pub mod membership;
 pub mod router;
+pub mod rpc;
 pub mod shard;
+pub mod status;
 pub mod transport;

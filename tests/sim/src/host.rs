@@ -3,9 +3,9 @@
 use crate::machine::{End, Machine};
 use crate::plan::Plan;
 use crate::site::RESERVE_BYTES;
+use hapax_cluster::node::Node;
 use hapax_core::PolicyTable;
 use hapax_raft::base::config::Timing;
-use hapax_raft::node::Node;
 use hapax_server::config::{
     AnomalySection, ApiSection, AuditSection, ClusterSection, Config, Engine, ExplainSection, HttpSection,
     LimitsSection, LogSection, MetricsSection, NodeSection, PeerSection, SecuritySection, StorageSection,

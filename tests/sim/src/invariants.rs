@@ -7,8 +7,8 @@
 //!
 //! What comes and goes between two looks is not seen.
 
+use hapax_cluster::node::Node;
 use hapax_core::{META_SHARD, limits};
-use hapax_raft::node::Node;
 use hapax_raft::shard::consensus::voters::Voters;
 use hapax_store::log::GroupId;
 use hapax_wire::ids::ReplicaId;
@@ -124,7 +124,7 @@ impl Invariants {
             // The log of a node that is down cannot be read; it is checked when the node is back.
             let Some(replica) = nodes.iter().find_map(|node| {
                 let replica = node.replicas().by_id(shard, id.replica)?;
-                Some(hapax_raft::cluster::status::group_stats(node.context(), &replica).status)
+                Some(hapax_raft::status::group_stats(node.context(), &replica).status)
             }) else {
                 continue;
             };

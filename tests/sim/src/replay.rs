@@ -33,7 +33,7 @@ impl FormatTime for SimTime {
 #[expect(clippy::print_stdout, reason = "what the program says")]
 pub fn replay(seed: u64, setup: Setup, history: Option<&Path>) -> anyhow::Result<ExitCode> {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| {
-        EnvFilter::new("warn,hapax_server=info,hapax_raft=info,hapax_store=info,sim=info,node=info,turmoil::sim=info,openraft=off")
+        EnvFilter::new("warn,hapax_server=info,hapax_raft=info,hapax_regions=info,hapax_cluster=info,hapax_store=info,sim=info,node=info,turmoil::sim=info,openraft=off")
     });
     let shown = tracing_subscriber::fmt::layer().with_timer(SimTime).with_ansi(false).with_filter(filter);
     tracing::subscriber::set_global_default(

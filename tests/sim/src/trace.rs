@@ -20,7 +20,7 @@ const LEAD: &str = "hapax_raft::shard::replica::become_leader";
 const JUMPS: &str = "log time continues after a cold start";
 
 /// Where it says that a feed scans, because its log is purged.
-const FEED: &str = "hapax_raft::regions::tasks::feed_source";
+const FEED: &str = "hapax_regions::tasks::feed_source";
 
 /// Hosts that are told apart: they are numbered from 1 as they were registered, which is the last part
 /// of the address that the simulation gives them.

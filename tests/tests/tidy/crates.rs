@@ -6,7 +6,7 @@ use std::fs;
 use toml::Table;
 
 /// Each crate and those of this workspace that it may depend on.
-const ARROWS: [(&str, &str, &[&str]); 14] = [
+const ARROWS: [(&str, &str, &[&str]); 16] = [
     ("src/core", "hapax-core", &[]),
     ("src/wire", "hapax-wire", &["hapax-core"]),
     // Its tests make certificates with a feature of its own.
@@ -14,11 +14,39 @@ const ARROWS: [(&str, &str, &[&str]); 14] = [
     ("src/store", "hapax-store", &["hapax-core"]),
     ("src/host", "hapax-host", &["hapax-core", "hapax-tls"]),
     ("src/raft", "hapax-raft", &["hapax-core", "hapax-wire", "hapax-tls", "hapax-store", "hapax-host"]),
+    (
+        "src/regions",
+        "hapax-regions",
+        &["hapax-core", "hapax-wire", "hapax-tls", "hapax-store", "hapax-host", "hapax-raft"],
+    ),
+    (
+        "src/cluster",
+        "hapax-cluster",
+        &[
+            "hapax-core",
+            "hapax-wire",
+            "hapax-tls",
+            "hapax-store",
+            "hapax-host",
+            "hapax-raft",
+            "hapax-regions",
+        ],
+    ),
     ("src/client", "hapax-client", &["hapax-core", "hapax-wire", "hapax-tls"]),
     (
         "src/server",
         "hapax-server",
-        &["hapax-core", "hapax-wire", "hapax-tls", "hapax-store", "hapax-host", "hapax-raft", "hapax-client"],
+        &[
+            "hapax-core",
+            "hapax-wire",
+            "hapax-tls",
+            "hapax-store",
+            "hapax-host",
+            "hapax-raft",
+            "hapax-regions",
+            "hapax-cluster",
+            "hapax-client",
+        ],
     ),
     (
         "src/cli",
@@ -30,6 +58,7 @@ const ARROWS: [(&str, &str, &[&str]); 14] = [
             "hapax-store",
             "hapax-host",
             "hapax-raft",
+            "hapax-cluster",
             "hapax-client",
             "hapax-server",
         ],
@@ -150,6 +179,14 @@ fn the_core_knows_no_time_no_disk_no_network() {
     let sources = files(&["src/core/src"], ".rs");
     let places: Vec<String> = sources.iter().flat_map(|source| source.places(&forbidden)).collect();
     all_keep("the core has no clock, randomness, thread, I/O or unordered map", &places);
+}
+
+#[test]
+fn the_rules_of_regions_know_no_node() {
+    let sources = files(&["src/regions/src/rules"], ".rs");
+    let places: Vec<String> =
+        sources.iter().flat_map(|source| source.places(&["hapax_raft", "hapax_host", "tokio"])).collect();
+    all_keep("the rules of regions are pure", &places);
 }
 
 #[test]

@@ -25,11 +25,10 @@ const ORDERS: [(&str, &[&str]); 16] = [
             "log_time < base",
             "shard",
             "router",
-            "cluster",
-            "backup",
-            "regions",
-            "inbound",
-            "node",
+            "map_edit",
+            "membership",
+            "status",
+            "rpc",
         ],
     ),
     (
@@ -37,7 +36,7 @@ const ORDERS: [(&str, &[&str]); 16] = [
         &["consensus", "serve < consensus", "health < consensus", "context", "replica", "tasks"],
     ),
     (
-        "src/raft/src/regions",
+        "src/regions/src",
         &[
             "refusals",
             "spawn",
@@ -56,7 +55,7 @@ const ORDERS: [(&str, &[&str]); 16] = [
         ],
     ),
     (
-        "src/raft/src/regions/tasks",
+        "src/regions/src/tasks",
         &[
             "ballots",
             "status",
@@ -88,7 +87,7 @@ const ORDERS: [(&str, &[&str]); 16] = [
         ],
     ),
     ("src/server/src/ingress", &["monitor", "native", "http < monitor"]),
-    ("src/raft/src/cluster", &["plan", "founding", "formation", "splits"]),
+    ("src/cluster/src", &["plan", "founding", "formation", "splits", "backup", "inbound", "node"]),
     (
         "src/cli/src",
         &[
@@ -100,8 +99,7 @@ const ORDERS: [(&str, &[&str]); 16] = [
 ];
 
 /// Limits across levels: a folder, a module, and the only parts of that module that the folder may import.
-const ONLY: [(&str, &str, &[&str]); 4] = [
-    ("src/raft/src/regions/rules/", "", &["regions"]),
+const ONLY: [(&str, &str, &[&str]); 3] = [
     ("src/raft/src/shard/serve/", "", &["base", "shard"]),
     ("src/raft/src/shard/health/", "", &["base", "transport", "shard"]),
     ("src/server/src/gateway/", "ingress", &["monitor"]),

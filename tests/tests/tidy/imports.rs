@@ -5,7 +5,7 @@ use crate::source::{Source, files};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Where that holds.
-const FOLDER: &str = "src/raft/src";
+const FOLDERS: [&str; 3] = ["src/raft/src", "src/regions/src", "src/cluster/src"];
 
 /// The product code of a crate's `src`, by module: `shard/replica/mod.rs` is `shard::replica`.
 pub(crate) fn code_of(folder: &str) -> BTreeMap<String, String> {
@@ -96,10 +96,13 @@ fn circular<'a>(mut imports: BTreeMap<&'a str, BTreeSet<&'a str>>) -> BTreeMap<&
 
 #[test]
 fn no_import_goes_in_a_circle() {
-    let code = code_of(FOLDER);
-    assert!(code.len() > 50, "only {} modules", code.len());
-    let breaches: Vec<String> =
-        circular(imports(&code)).iter().map(|(module, others)| format!("{module} uses {others:?}")).collect();
+    let mut breaches = Vec::new();
+    for folder in FOLDERS {
+        let code = code_of(folder);
+        assert!(code.len() > 20, "only {} modules in {folder}", code.len());
+        let circles = circular(imports(&code));
+        breaches.extend(circles.iter().map(|(module, others)| format!("{folder}: {module} uses {others:?}")));
+    }
     all_keep("modules import one another in circles", &breaches);
 }
 

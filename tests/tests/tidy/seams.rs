@@ -147,7 +147,7 @@ fn data_leaves_the_record_store_in_one_place() {
         .flat_map(|source| source.places(&["drop_space(&", "engine.drop_space", "remove_dir", "remove_file"]))
         .collect();
     all_keep("data leaves the record store in removal.rs alone", &places);
-    let elsewhere = ["src/raft/src", "src/server/src/node"];
+    let elsewhere = ["src/raft/src", "src/regions/src", "src/cluster/src", "src/server/src/node"];
     let places: Vec<String> = files(&elsewhere, ".rs")
         .into_iter()
         .flat_map(|source| source.places(&["remove_dir", "remove_file"]))
@@ -160,8 +160,18 @@ fn data_leaves_the_record_store_in_one_place() {
 fn a_node_converts_between_wall_time_and_log_time_in_one_place() {
     let may =
         |path: &str| path == "src/core/src/time_conversion.rs" || path.starts_with("src/raft/src/log_time/");
-    let mut sources =
-        files(&["src/core/src", "src/raft/src", "src/server/src", "src/store/src", "src/wire/src"], ".rs");
+    let mut sources = files(
+        &[
+            "src/core/src",
+            "src/raft/src",
+            "src/regions/src",
+            "src/cluster/src",
+            "src/server/src",
+            "src/store/src",
+            "src/wire/src",
+        ],
+        ".rs",
+    );
     sources.retain(|source| source.is_product() && !may(&source.path));
 
     let is_mixed = |line: &str| line.split_once("LogTime(").is_some_and(|(_, rest)| rest.contains("wall_ms"));

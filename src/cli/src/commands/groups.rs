@@ -3,7 +3,7 @@
 use hapax_client::Client;
 use hapax_client::map::{Map, Row};
 use hapax_client::status::{NodeStatus, ShardRole, ShardStatus};
-use hapax_raft::cluster::status::SNAPSHOT_RECEIVED;
+use hapax_raft::status::SNAPSHOT_RECEIVED;
 use hapax_wire::ids::{NodeId, ReplicaId};
 use serde::Serialize;
 use std::time::Duration;
@@ -93,7 +93,7 @@ mod tests {
             name: String::new(),
             software: String::new(),
             uptime_ms: 0,
-            shards: vec![ShardStatus { role, ..hapax_raft::cluster::status::stopped(0, replica) }],
+            shards: vec![ShardStatus { role, ..hapax_raft::status::stopped(0, replica) }],
             engine: EngineStatus { name: String::new(), figures: Vec::new() },
             log: Vec::new(),
         }

@@ -7,7 +7,7 @@ use super::{Plan, READY_TIMEOUT, files};
 use anyhow::{Context as _, ensure};
 use hapax_client::map::{Change, Map, MapNode, Row, SettingsUpdate, Standing};
 use hapax_client::{Client, ClientConfig};
-use hapax_raft::cluster::plan::{self, Seen};
+use hapax_cluster::plan::{self, Seen};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 

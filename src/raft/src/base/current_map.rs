@@ -64,7 +64,7 @@ pub fn load(disk: &dyn Disk, dir: &Path, cluster: ClusterId) -> Result<Option<Ma
 }
 
 /// The same, of whichever cluster.
-pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Map>, MapFileError> {
+pub fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Map>, MapFileError> {
     let bytes = KIND.load::<Vec<u8>>(disk, &dir.join(FILE_NAME))?;
     Ok(bytes.map(|bytes| Map::from_bytes(&bytes)).transpose()?)
 }
@@ -178,12 +178,12 @@ impl CurrentMap {
     }
 
     /// Follows the peers that show that they have a newer map.
-    pub(crate) fn peers_ahead(&self) -> watch::Receiver<Option<NodeId>> {
+    pub fn peers_ahead(&self) -> watch::Receiver<Option<NodeId>> {
         self.ahead.subscribe()
     }
 
     /// Waits for [`CurrentMap::spread`].
-    pub(crate) async fn spreading(&self) {
+    pub async fn spreading(&self) {
         self.to_spread.notified().await;
     }
 }

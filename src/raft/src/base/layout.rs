@@ -125,7 +125,7 @@ impl Layout {
 }
 
 /// Reads the layout file, of whichever cluster.
-pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Roster>, LayoutError> {
+pub fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Roster>, LayoutError> {
     Ok(KIND.load(disk, &dir.join(FILE_NAME))?)
 }
 

@@ -19,14 +19,15 @@ const FILE_NAME: &str = "past";
 const KIND: Kind = Kind { magic: b"HAPAXPA\n", version: 1 };
 
 /// Writes the file of a node that founds its cluster.
-pub(crate) fn save_founded(disk: &dyn Disk, dir: &Path, shared: SharedTenants) -> io::Result<()> {
+pub fn save_founded(disk: &dyn Disk, dir: &Path, shared: SharedTenants) -> io::Result<()> {
     KIND.save(disk, &dir.join(FILE_NAME), &Past { shared, ..Past::default() })
 }
 
 /// The past, under the policies that it has last seen.
 #[derive(Clone, Debug)]
-pub(crate) struct KnownPast {
-    pub(crate) past: Past,
+pub struct KnownPast {
+    /// What the cluster has been through.
+    pub past: Past,
     policies: Arc<ActivePolicies>,
 }
 
@@ -50,7 +51,7 @@ impl KnownPast {
     }
 
     /// The memories in force.
-    pub(crate) fn present(&self) -> &Memories {
+    pub fn present(&self) -> &Memories {
         &self.policies.memories
     }
 
@@ -61,7 +62,7 @@ impl KnownPast {
     }
 
     /// Adds what another region remembers under a prefix. It has granted nothing after `end`, if that is known.
-    pub(crate) fn hear_region(
+    pub fn hear_region(
         &mut self,
         theirs: &Remembered,
         prefix: &Prefix,
@@ -91,7 +92,7 @@ pub struct PastFile {
 
 impl PastFile {
     /// Reads the file, and notes the policies with which the node starts.
-    pub(crate) fn open(
+    pub fn open(
         disk: Arc<dyn Disk>,
         dir: &Path,
         policies: Arc<ActivePolicies>,
@@ -110,16 +111,18 @@ impl PastFile {
         Ok(Self { disk, path, known, saved: Arc::new(Mutex::new(saved)) })
     }
 
-    pub(crate) fn now(&self) -> Arc<KnownPast> {
+    /// What is known now.
+    pub fn now(&self) -> Arc<KnownPast> {
         Arc::clone(&self.known.borrow())
     }
 
-    pub(crate) fn subscribe(&self) -> watch::Receiver<Arc<KnownPast>> {
+    /// What is known now, and each change of it.
+    pub fn subscribe(&self) -> watch::Receiver<Arc<KnownPast>> {
         self.known.subscribe()
     }
 
     /// Adds to what is known; returns whether that was news.
-    pub(crate) fn change(&self, change: impl FnOnce(&mut KnownPast)) -> bool {
+    pub fn change(&self, change: impl FnOnce(&mut KnownPast)) -> bool {
         self.known.send_if_modified(|known| {
             let mut changed = KnownPast::clone(known);
             change(&mut changed);
@@ -130,7 +133,7 @@ impl PastFile {
     }
 
     /// Returns once what is known now is on disk.
-    pub(crate) async fn save(&self) -> io::Result<()> {
+    pub async fn save(&self) -> io::Result<()> {
         let mut saved = Arc::clone(&self.saved).lock_owned().await;
         let known = self.now();
         if *saved == known.past {

@@ -166,17 +166,17 @@ impl Security {
     }
 
     /// Reports a node that was added to the map.
-    pub(crate) fn joined(&self, name: &str, change: &Change) {
+    pub fn joined(&self, name: &str, change: &Change) {
         self.denials.joined(name, change);
     }
 
     /// Sets the names under which the cluster knows its nodes.
-    pub(crate) fn set_ids<'a>(&self, nodes: impl Iterator<Item = (NodeId, &'a str)>) {
+    pub fn set_ids<'a>(&self, nodes: impl Iterator<Item = (NodeId, &'a str)>) {
         *self.known_nodes.write() = nodes.map(|(id, name)| (id, name.to_owned())).collect();
     }
 
     /// Accepts a connection from a peer.
-    pub(crate) async fn accept(&self, stream: TcpStream) -> io::Result<Stream> {
+    pub async fn accept(&self, stream: TcpStream) -> io::Result<Stream> {
         match &self.tls {
             Some(tls) => tls.accept(Port::Peer, stream).await,
             None => Ok(stream.into()),
@@ -192,7 +192,7 @@ impl Security {
     }
 
     /// Whether the node at the other end is the one that its first frame names.
-    pub(crate) fn check_node(&self, peer: Option<&Peer>, name: &str, node: NodeId) -> Result<(), Refusal> {
+    pub fn check_node(&self, peer: Option<&Peer>, name: &str, node: NodeId) -> Result<(), Refusal> {
         if self.tls.is_none() {
             return Ok(());
         }
@@ -213,14 +213,14 @@ impl Security {
     }
 
     /// Whether a node of another region is accepted now; without TLS every one is.
-    pub(crate) fn accepts_region(&self, peer: Option<&Peer>) -> bool {
+    pub fn accepts_region(&self, peer: Option<&Peer>) -> bool {
         let is_trusted =
             |tls: &Tls, peer: &Peer| tls.still_trusts_region(peer) && !self.access().is_revoked(&peer.digest);
         self.tls.as_ref().is_none_or(|tls| peer.is_some_and(|peer| is_trusted(tls, peer)))
     }
 
     /// Ends when a node of another region would no longer be accepted.
-    pub(crate) async fn until_region_refused(&self, peer: Option<Peer>) {
+    pub async fn until_region_refused(&self, peer: Option<Peer>) {
         let mut changes = self.changes();
         while self.accepts_region(peer.as_ref()) {
             let _changed = timeout(CERTIFICATE_CHECK_INTERVAL, changes.changed()).await;
@@ -228,7 +228,7 @@ impl Security {
     }
 
     /// Ends when the node at the other end would no longer be accepted; never without TLS.
-    pub(crate) async fn until_refused(&self, peer: Option<Peer>) {
+    pub async fn until_refused(&self, peer: Option<Peer>) {
         let (Some(tls), Some(peer)) = (&self.tls, peer) else { return std::future::pending().await };
         let mut changes = self.changes();
         while tls.still_trusts(&peer) && !self.access().is_revoked(&peer.digest) {

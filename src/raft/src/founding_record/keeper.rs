@@ -114,12 +114,12 @@ impl Keeper {
     }
 
     /// Notes that the data directory has no map.
-    pub(crate) fn open_empty(&self) {
+    pub fn open_empty(&self) {
         self.change(|inner| inner.is_open = true);
     }
 
     /// Notes the map and the record that the data directory has.
-    pub(crate) fn open(&self, map: &Map, record: Record, stage: Stage) {
+    pub fn open(&self, map: &Map, record: Record, stage: Stage) {
         self.saved.send_replace(record.clone());
         self.change(|inner| {
             let Record { rank, yielded_to, is_fresh_restore } = record;
@@ -130,7 +130,7 @@ impl Keeper {
     }
 
     /// Notes that the node continues with this map.
-    pub(crate) fn follow(&self, map: &Map, stage: Stage) {
+    pub fn follow(&self, map: &Map, stage: Stage) {
         self.change(|inner| {
             let renew = |side: Side| Side {
                 rank: side.rank,
@@ -157,7 +157,7 @@ impl Keeper {
     }
 
     /// Takes what a peer says into account.
-    pub(crate) fn observe(&self, peer: &NodeState) {
+    pub fn observe(&self, peer: &NodeState) {
         self.change(|inner| {
             if !inner.is_open || peer.node == inner.state.node {
                 return;
@@ -175,7 +175,7 @@ impl Keeper {
     }
 
     /// Notes a peer that has dialled this node, if it has a cluster and this node is not of it.
-    pub(crate) fn note_caller(&self, peer: &NodeState) {
+    pub fn note_caller(&self, peer: &NodeState) {
         self.change(|inner| {
             let is_other =
                 |theirs: &Side| inner.state.side.as_ref().is_none_or(|own| own.is_rival_of(theirs));
@@ -186,7 +186,7 @@ impl Keeper {
     }
 
     /// Notes the nodes of a map that a peer has sent, and that this node is not in.
-    pub(crate) fn note_nodes(&self, map: &Map) {
+    pub fn note_nodes(&self, map: &Map) {
         self.change(|inner| {
             let sites = map.nodes.iter().filter_map(|node| node.site.as_ref());
             let room = limits::NODES.saturating_sub(inner.contacts.len());
@@ -195,12 +195,12 @@ impl Keeper {
     }
 
     /// The peer addresses of such peers and nodes.
-    pub(crate) fn contacts(&self) -> BTreeSet<String> {
+    pub fn contacts(&self) -> BTreeSet<String> {
         self.inner.lock().contacts.clone()
     }
 
     /// The nodes that may found the cluster; none before `hapax init`.
-    pub(crate) fn permit(&self) -> Vec<Founder> {
+    pub fn permit(&self) -> Vec<Founder> {
         self.inner.lock().state.permit.clone()
     }
 
@@ -248,7 +248,7 @@ impl Keeper {
     }
 
     /// Follows [`Keeper::is_stopped`].
-    pub(crate) fn stops(&self) -> watch::Receiver<bool> {
+    pub fn stops(&self) -> watch::Receiver<bool> {
         self.stopped.subscribe()
     }
 
@@ -267,18 +267,18 @@ impl Keeper {
     }
 
     /// Changes with the record, the permit and the contacts.
-    pub(crate) fn changes(&self) -> watch::Receiver<()> {
+    pub fn changes(&self) -> watch::Receiver<()> {
         self.changes.subscribe()
     }
 
     /// The record, if another one is on disk.
-    pub(crate) fn unsaved(&self) -> Option<Record> {
+    pub fn unsaved(&self) -> Option<Record> {
         let record = self.inner.lock().record();
         (record != *self.saved.borrow()).then_some(record)
     }
 
     /// Notes that this record is on disk.
-    pub(crate) fn set_saved(&self, record: Record) {
+    pub fn set_saved(&self, record: Record) {
         self.saved.send_replace(record);
     }
 

@@ -10,7 +10,7 @@
 //! | [`record`] | what a node keeps about its founding, and what it learns from a peer |
 //! | [`keeper`] | holds that for a running process |
 //!
-//! [`crate::cluster::founding`] talks to the other nodes.
+//! `hapax_cluster::founding` talks to the other nodes.
 
 pub mod keeper;
 pub mod record;

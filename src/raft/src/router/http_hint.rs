@@ -35,13 +35,13 @@ impl HttpHint {
     }
 
     /// The reply to a peer's [`HttpAsk`].
-    pub(crate) fn answer(&self) -> HttpReply {
+    pub fn answer(&self) -> HttpReply {
         HttpReply { addr: self.own.get().cloned().unwrap_or_default() }
     }
 }
 
 /// Renews the hint until `stop`.
-pub(crate) async fn run(router: Arc<Router>, mut stop: Stopping) {
+pub async fn run(router: Arc<Router>, mut stop: Stopping) {
     let renewing = async {
         loop {
             let addr = find(&router).await;

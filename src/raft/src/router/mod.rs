@@ -70,7 +70,7 @@ pub struct Router {
     /// Where callers over HTTP are served best.
     pub http_hint: http_hint::HttpHint,
     /// The slots for exports of shards.
-    pub(crate) exports: Arc<Semaphore>,
+    pub exports: Arc<Semaphore>,
     other_regions: OnceLock<Weak<dyn OtherRegions>>,
 }
 
@@ -110,11 +110,13 @@ impl Router {
         }
     }
 
-    pub(crate) fn set_other_regions(&self, other_regions: Weak<dyn OtherRegions>) {
+    /// Sets who takes the calls that other regions answer.
+    pub fn set_other_regions(&self, other_regions: Weak<dyn OtherRegions>) {
         self.other_regions.get_or_init(|| other_regions);
     }
 
-    pub(crate) fn other_regions(&self) -> Option<Arc<dyn OtherRegions>> {
+    /// Who takes those calls, until the node stops.
+    pub fn other_regions(&self) -> Option<Arc<dyn OtherRegions>> {
         self.other_regions.get()?.upgrade()
     }
 
@@ -472,7 +474,7 @@ impl Router {
     }
 
     /// Notes that a node leads a shard, as reported in a peer's refusal.
-    pub(crate) fn note_leader(&self, shard: u32, node: NodeId) {
+    pub fn note_leader(&self, shard: u32, node: NodeId) {
         self.named.lock().insert(shard, node);
     }
 
@@ -510,7 +512,7 @@ impl Router {
     }
 
     /// Notes that a node did not lead a shard, or did not answer: another one is asked next time.
-    pub(crate) fn forget_leader(&self, shard: u32, node: NodeId) {
+    pub fn forget_leader(&self, shard: u32, node: NodeId) {
         let mut named = self.named.lock();
         if named.get(&shard) == Some(&node) {
             named.remove(&shard);
@@ -548,7 +550,7 @@ fn wait_until(arrived: Instant, deadline: Instant, wait_ms: u64) -> Instant {
 }
 
 /// No leader is known, and nothing was proposed.
-pub(crate) fn no_leader() -> Refusal {
+pub fn no_leader() -> Refusal {
     Refusal::definite(ErrorCode::Unavailable, "no leader of the shard is known")
 }
 

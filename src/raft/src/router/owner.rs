@@ -21,7 +21,7 @@ impl Router {
     }
 
     /// Keeps the calls for the child's slice from this node's replica of the parent, until this time.
-    pub(crate) fn hold(&self, attempt: Attempt, until: Instant) {
+    pub fn hold(&self, attempt: Attempt, until: Instant) {
         self.held_until.lock().insert(attempt.child().shard(), until);
     }
 
@@ -43,7 +43,7 @@ impl Router {
     }
 
     /// Whether the changes of an attempt's slice are kept from this node's replica of the parent now.
-    pub(crate) fn is_held(&self, attempt: Attempt) -> bool {
+    pub fn is_held(&self, attempt: Attempt) -> bool {
         self.held_until.lock().get(&attempt.child().shard()).is_some_and(|until| Instant::now() < *until)
     }
 }

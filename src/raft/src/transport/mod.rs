@@ -15,4 +15,4 @@ pub mod transfers;
 pub mod whereabouts;
 
 /// The refusal of a node that does not serve its peers yet.
-pub(crate) const STARTING: &str = "the node is starting";
+pub const STARTING: &str = "the node is starting";

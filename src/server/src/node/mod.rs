@@ -6,7 +6,6 @@
 //! reports that the node is not ready, then transfers leadership, answers calls in flight, and flushes.
 
 mod front;
-pub mod hash_ring;
 mod health;
 mod open_files;
 mod ports;

@@ -89,7 +89,7 @@ fn data_dir(config: &Config) -> anyhow::Result<()> {
         return Ok(());
     }
     // A node that has not met its cluster yet has no map.
-    hapax_raft::backup::verify::map(&RealDisk, dir).map_or(Ok(()), |map| check_map(config, &map))
+    hapax_cluster::backup::verify::map(&RealDisk, dir).map_or(Ok(()), |map| check_map(config, &map))
 }
 
 /// A warning if the records are those of the other engine. The node then starts only if it can rebuild them.

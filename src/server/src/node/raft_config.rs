@@ -2,7 +2,7 @@
 
 use super::world::Tuning;
 use crate::config::{Config, Engine};
-use crate::node::hash_ring::{Site, place};
+use hapax_cluster::hash_ring::{Site, place};
 use hapax_raft::base::config::{NodeConfig, NodeLimits, PeerConfig, Timing};
 use hapax_raft::base::layout::Layout;
 use hapax_raft::base::security::Security;

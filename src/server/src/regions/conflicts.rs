@@ -4,9 +4,9 @@ use crate::telemetry::report::{ConflictPage, ConflictRow, RunRow};
 use crate::text::values::show_hex;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use hapax_cluster::node::Node;
 use hapax_core::Token;
 use hapax_core::regions::Run;
-use hapax_raft::node::Node;
 use hapax_wire::peer::routes::Conflict;
 
 /// A page of conflicts, with the result of the last run that has the token `shown`.

@@ -11,12 +11,12 @@ use crate::telemetry::inspect::region_address;
 use crate::telemetry::report::{Pair, RegionQuestion};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use hapax_cluster::node::Node;
 use hapax_core::regions::orders::RegionStatus;
 use hapax_core::regions::{Closing, Duty, GapSource, Prefix, ShardRoute};
 use hapax_core::{Address, Blob, ErrorCode, Invalid, Reason, Refusal, Role, Token};
 use hapax_raft::base::call::{Call, Caller};
-use hapax_raft::cluster::map_edit::check_at_leader;
-use hapax_raft::node::Node;
+use hapax_raft::map_edit::check_at_leader;
 use serde::Serialize;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -34,7 +34,7 @@ pub(crate) struct RegionFront {
     pub(crate) audit: Option<Arc<Audit>>,
 }
 
-impl hapax_raft::regions::Front for RegionFront {
+impl hapax_regions::Front for RegionFront {
     fn submit(&self, calls: Vec<Call>, caller: &Arc<Caller>) {
         if let Some(node) = self.node.upgrade() {
             NodeService::new(node, self.audit.clone()).submit(calls, caller);

@@ -7,8 +7,8 @@ pub(crate) use node_service::NodeService;
 pub use questions::Watches;
 
 use crate::telemetry::report::Question;
+use hapax_cluster::backup::export::Export;
 use hapax_core::{Answer, Ask, Blob, ErrorCode, Refusal, Reply, TraceParent};
-use hapax_raft::backup::export::Export;
 use hapax_raft::base::call::{Call, Caller};
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::client::init::{Identity, InitReply, InitRequest};

@@ -6,9 +6,9 @@
 use crate::audit::Audit;
 use crate::telemetry::inspect::{self, Inspection, Target};
 use crate::telemetry::report::{Pair, Question, WatchFilter};
+use hapax_cluster::node::Node;
 use hapax_core::{Blob, ErrorCode, Refusal};
 use hapax_raft::base::call::Caller;
-use hapax_raft::node::Node;
 
 /// The filters that one connection may watch.
 const WATCHES_MAX: usize = 8;

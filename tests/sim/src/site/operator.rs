@@ -12,7 +12,7 @@ use crate::host::Role;
 use crate::invariants::differs_from;
 use crate::machine::Storage;
 use crate::trace;
-use hapax_raft::node::Node;
+use hapax_cluster::node::Node;
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::{Change, Map, Row, SettingsUpdate, Standing};
 use std::collections::{BTreeMap, BTreeSet};

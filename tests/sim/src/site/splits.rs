@@ -1,8 +1,8 @@
 //! Orders the plan's splits, and strikes their leaders just after a step.
 
 use super::Site;
+use hapax_cluster::node::Node;
 use hapax_core::split::Phase;
-use hapax_raft::node::Node;
 use hapax_store::records::PageSize;
 use hapax_wire::map::{Map, ShardsUpdate, SplitChange};
 use std::collections::BTreeSet;

@@ -7,7 +7,7 @@ use hapax_client::map::{Change, Map, SettingsUpdate};
 use hapax_client::{ClaimReply, ClaimRequest, Client, CompleteReply, address, fingerprint};
 use hapax_core::request::CompleteAsk;
 use hapax_core::{Metadata, Outcome, OutcomeClass};
-use hapax_raft::cluster::status::SNAPSHOT_RECEIVED;
+use hapax_raft::status::SNAPSHOT_RECEIVED;
 use std::time::Duration;
 
 /// How long one step may take.

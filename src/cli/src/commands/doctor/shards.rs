@@ -4,8 +4,8 @@ use super::check::Check;
 use crate::render::figures::counted;
 use hapax_client::NodeReport;
 use hapax_client::map::Map;
+use hapax_cluster::plan::splits::{Sample, cause_to_double};
 use hapax_core::META_SHARD;
-use hapax_raft::cluster::plan::splits::{Sample, cause_to_double};
 
 const NAME: &str = "shards";
 

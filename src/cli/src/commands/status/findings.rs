@@ -3,7 +3,7 @@
 use super::nodes::Nodes;
 use crate::render::figures::{age, counted};
 use hapax_client::{Error, ErrorCode, NodeReport};
-use hapax_raft::cluster::status::{CAN_LEAD, DIFFER};
+use hapax_raft::status::{CAN_LEAD, DIFFER};
 use hapax_server::telemetry::inspect::{gap_reason, route_reasons};
 use hapax_server::telemetry::report::{ClusterState, Condition};
 use hapax_wire::client::ShardTable;

@@ -229,7 +229,7 @@ impl Health {
 }
 
 /// The names of the settings that both nodes have, with different values.
-pub(crate) fn differing(own: &[Setting], theirs: &[Setting]) -> Vec<String> {
+pub fn differing(own: &[Setting], theirs: &[Setting]) -> Vec<String> {
     let is_other = |own: &&Setting| theirs.iter().any(|it| it.name == own.name && it.digest != own.digest);
     own.iter().filter(is_other).map(|setting| setting.name.clone()).collect()
 }

@@ -31,7 +31,7 @@ const UNSUPPORTED_BACKOFF: Duration = Duration::from_secs(15);
 const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Checks this node until `stop`.
-pub(crate) async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
+pub async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
     let mut leaderless: HashMap<u32, Instant> = HashMap::new();
     look_at_filters(replicas.context(), &replicas.running());
     loop {
@@ -51,7 +51,7 @@ pub(crate) async fn run(replicas: Arc<Replicas>, mut stop: Stopping) {
 }
 
 /// Takes a reading of the disk.
-pub(crate) fn look_at_disk(context: &Context, now: Instant) {
+pub fn look_at_disk(context: &Context, now: Instant) {
     let stats = context.log.stats();
     let reading = Reading {
         is_short: context.log.check_room(Purpose::Begin).is_err(),
@@ -131,7 +131,7 @@ fn look_at_shard(context: &Context, replica: &Replica, leaderless: &mut HashMap<
 }
 
 /// How a shard is served through its replica on this node.
-pub(crate) fn of_group(context: &Context, replica: &Replica) -> Serving {
+pub fn of_group(context: &Context, replica: &Replica) -> Serving {
     let me = replica.placement().replica;
     let leader = {
         let metrics = replica.raft().server_metrics();
@@ -154,7 +154,7 @@ pub(crate) fn of_group(context: &Context, replica: &Replica) -> Serving {
 }
 
 /// Asks the peers until `stop`.
-pub(crate) async fn ask_peers(context: Arc<Context>, mut stop: Stopping) {
+pub async fn ask_peers(context: Arc<Context>, mut stop: Stopping) {
     // Separately: a peer of an earlier version may know only one of the requests.
     let asking = join(keep_asking(&context, HealthAsk.into()), keep_asking(&context, LoadAsk.into()));
     tokio::select! {

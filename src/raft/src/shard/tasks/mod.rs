@@ -5,7 +5,7 @@ pub mod clock_poll;
 pub mod compare_digests;
 pub mod confirm_leadership;
 pub mod count_quotas;
-pub(crate) mod health_watch;
+pub mod health_watch;
 pub mod heartbeats;
 pub mod past_exchange;
 pub mod readiness;

@@ -77,7 +77,7 @@ async fn send_to_peers(context: &Context) {
 }
 
 /// Returns once what this node knows is on its disk, and each connected peer has heard it or had its time.
-pub(crate) async fn spread(context: &Context) -> io::Result<()> {
+pub async fn spread(context: &Context) -> io::Result<()> {
     let (known, links) = (context.past.now(), connected(context));
     let exchanges = join_all(links.iter().map(|link| exchange(context, link, &known.past)));
     join(context.past.save(), exchanges).await.0

@@ -29,7 +29,7 @@ pub enum Readiness {
 }
 
 /// The readiness of the node with these replicas.
-pub(crate) fn of(replicas: &Replicas) -> Readiness {
+pub fn of(replicas: &Replicas) -> Readiness {
     let context = replicas.context();
     if let Some(why) = context.boot_records.refusal() {
         return Readiness::NotReady { reasons: vec![why] };

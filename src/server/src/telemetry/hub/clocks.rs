@@ -1,6 +1,6 @@
 //! How this node's wall clock, and the log time of its shards, differ from the wall clocks of a quorum.
 
-use hapax_raft::node::Node;
+use hapax_cluster::node::Node;
 use hapax_raft::shard::replica::Replica;
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::Standing;

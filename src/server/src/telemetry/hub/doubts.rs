@@ -4,10 +4,10 @@
 //! its length: however often it is asked for, reading takes a small part of the shard's time.
 
 use crate::telemetry::report::{Doubts, Pair};
+use hapax_cluster::node::Node;
 use hapax_core::{Address, LogTime, META_SHARD};
-use hapax_raft::cluster::status::group_stats;
-use hapax_raft::node::Node;
 use hapax_raft::shard::replica::Replica;
+use hapax_raft::status::group_stats;
 use hapax_wire::status::ShardRole;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};

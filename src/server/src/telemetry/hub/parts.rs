@@ -9,10 +9,10 @@ use crate::telemetry::report::{
 };
 use crate::telemetry::traffic::TrafficReport;
 use crate::text::values;
+use hapax_cluster::node::{Node, Readiness};
 use hapax_core::{Address, Blob, ErrorCode, Key, Operation, Refusal, Tenant};
 use hapax_host::env;
 use hapax_raft::base::routes::RouteCount;
-use hapax_raft::node::{Node, Readiness};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;

@@ -6,8 +6,8 @@
 use super::Hub;
 use super::parts::{Ask, quote};
 use futures_util::future::join_all;
+use hapax_cluster::node::Node;
 use hapax_core::Blob;
-use hapax_raft::node::Node;
 use hapax_raft::transport::link_error::LinkError;
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::{Map, MapNode};

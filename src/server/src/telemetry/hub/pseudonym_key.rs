@@ -7,7 +7,7 @@ use super::Hub;
 use super::parts::Ask;
 use super::peers::{ask_others, ask_peer};
 use crate::telemetry::pseudonyms::PseudonymKey;
-use hapax_raft::node::Node;
+use hapax_cluster::node::Node;
 use hapax_wire::ids::NodeId;
 
 impl Hub {

@@ -5,13 +5,13 @@
 
 use super::Hub;
 use crate::telemetry::balance::{OLDEST_MAX, Running};
+use hapax_cluster::node::Node;
 use hapax_core::regions::Duty;
 use hapax_core::{Address, LogTime, META_SHARD, Tenant};
 use hapax_host::env;
-use hapax_raft::cluster::status::group_stats;
-use hapax_raft::node::Node;
 use hapax_raft::shard::consensus::state::{AppliedState, ReplicaState};
 use hapax_raft::shard::replica::Replica;
+use hapax_raft::status::group_stats;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;

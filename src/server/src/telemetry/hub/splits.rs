@@ -2,8 +2,8 @@
 
 use super::parts::quote;
 use crate::telemetry::report::SplitRow;
-use hapax_raft::cluster::planner::split_obstacle;
-use hapax_raft::node::Node;
+use hapax_cluster::node::Node;
+use hapax_cluster::planner::split_obstacle;
 
 /// Those that it drives; on the planner's node also the next one, if that waits.
 pub(super) fn rows(node: &Node) -> Vec<SplitRow> {

@@ -5,9 +5,9 @@
 
 use crate::telemetry::report::{ClusterState, Condition};
 use crate::text::times::{span, utc};
+use hapax_cluster::node::Node;
 use hapax_core::regions::Prefix;
 use hapax_core::regions::orders::{RegionStatus, RouteRole, RouteStatus};
-use hapax_raft::node::Node;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};

@@ -6,7 +6,7 @@ use crate::telemetry::report::{
     Alarm, AlarmKind, Anomalies, AnswerLine, Condition, Example, HeavyKey, NodeState, ShownKey, Unit, Watched,
 };
 use hapax_core::ErrorCode;
-use hapax_raft::cluster::status::stopped;
+use hapax_raft::status::stopped;
 use hapax_wire::ClusterId;
 use hapax_wire::ids::NodeId;
 use hapax_wire::limits::REPORT_BYTES;

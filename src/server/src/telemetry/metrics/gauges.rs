@@ -2,11 +2,11 @@
 
 use super::runtime::of_runtime;
 use super::{Families, Kind};
+use hapax_cluster::node::{self, Node};
 use hapax_core::shard_name;
-use hapax_raft::cluster::status::{GroupStats, group_stats, missing_replicas};
 use hapax_raft::founding_record::keeper::Keeper;
-use hapax_raft::node::{self, Node};
 use hapax_raft::shard::health::Health;
+use hapax_raft::status::{GroupStats, group_stats, missing_replicas};
 use hapax_store::log::LogStats;
 use hapax_store::records::ShardStats;
 use hapax_wire::status::ShardRole;

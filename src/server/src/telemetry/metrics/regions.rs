@@ -1,10 +1,10 @@
 //! The metrics of routes. The gauges come from the leader of the meta shard alone; each node has its own counters.
 
 use super::{Families, Kind};
+use hapax_cluster::node::Node;
 use hapax_core::regions::orders::{RouteRole, RouteStatus, VoterStatus};
 use hapax_core::regions::{GapReply, Prefix};
 use hapax_raft::base::routes::RouteCount;
-use hapax_raft::node::Node;
 use std::collections::BTreeMap;
 
 /// The counts of a node, by route.

@@ -1,8 +1,8 @@
 //! The number of shards, and the splits that this node drives.
 
 use super::{Families, Kind};
+use hapax_cluster::node::Node;
 use hapax_raft::base::split_progress::Activity;
-use hapax_raft::node::Node;
 
 /// Adds them.
 pub(super) fn of_node(families: &mut Families, node: &Node) {

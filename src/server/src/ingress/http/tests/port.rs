@@ -3,8 +3,8 @@
 use super::*;
 use crate::service::MapChange;
 use crate::telemetry::metrics::Families;
+use hapax_cluster::backup::export::Export;
 use hapax_core::{Answer, Reply};
-use hapax_raft::backup::export::Export;
 use hapax_raft::base::call::{Call, Caller};
 use hapax_raft::shard::serve::scheduler::refusals;
 use hapax_wire::client::ShardTable;

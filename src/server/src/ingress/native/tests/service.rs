@@ -1,10 +1,10 @@
 //! A node that answers at once, or holds calls until it is told.
 
 use crate::service::{MapChange, Service};
+use hapax_cluster::backup::export::Export;
 use hapax_core::outcome::{Metadata, OutcomeClass};
 use hapax_core::reply::Replayed;
 use hapax_core::{Answer, ErrorCode, LogTime, Refusal, Reply};
-use hapax_raft::backup::export::Export;
 use hapax_raft::base::call::{Call, Caller};
 use hapax_wire::client::ShardTable;
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
