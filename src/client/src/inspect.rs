@@ -29,7 +29,7 @@ impl Client {
     /// For the command line: connects to a node that runs and answers questions about the whole cluster.
     ///
     /// # Errors
-    /// `version` if only nodes of an earlier version were reached; else why the last node could not be used.
+    /// Why the last node could not be used.
     #[doc(hidden)]
     pub async fn inspect(&self) -> Result<Inspector, Error> {
         let inner = self.inner();
@@ -43,8 +43,7 @@ impl Client {
             }
             match Inspector::dial(self, &addr, deadline).await {
                 Ok(inspector) => return Ok(inspector),
-                Err(error) if failure.code() != ErrorCode::Version => failure = error,
-                Err(_) => {}
+                Err(error) => failure = error,
             }
             tried.push(addr);
         }

@@ -62,7 +62,7 @@ impl PeerState {
     }
 
     /// Notes such a map. A node that has a cluster takes only the addresses from one that it is not in, which may be of another
-    /// founding: nodes of earlier versions show themselves in no other way.
+    /// founding.
     pub fn hear(&self, map: Map) {
         if self.founding.id().is_some() && map.node(self.me.node).is_none() {
             return self.founding.note_nodes(&map);

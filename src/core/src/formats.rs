@@ -68,6 +68,8 @@ rules! {
     clears_gap_for_one_request: 4,
     /// A feed sends records with the fields that the rules above have added.
     feeds_whole_records: 4,
+    /// A feed names the term and the time of the entry at its cursor.
+    feeds_positions: 4,
 
     /// A claim that says nothing about the mark lapses into doubt.
     doubts_without_mark: 5,

@@ -44,7 +44,7 @@ pub struct GroupStats {
 pub fn table(router: &Router) -> ShardTable {
     let context = router.context();
     let map = context.map.now();
-    // Released clients ignore a table with another count of shards.
+    // Clients ignore a table with another count of shards.
     let rows = map.rows.iter().filter(|row| row.shard < map.founded_shards());
     let shards = rows.map(|row| entry(router, row));
     let nodes = map.nodes.iter().map(|node| {

@@ -116,7 +116,7 @@ impl LocalRegion {
         commands: Vec<Command>,
     ) -> Result<Vec<Reply>, Refusal> {
         // A leader of an earlier version could not even read them.
-        let format = self.context().links.format().max(hapax_core::regions::FORMAT);
+        let format = self.context().links.format();
         if commands.iter().any(|command| command.verb.format() > format) {
             return Err(Refusal::definite(ErrorCode::Version, "not every node of the cluster is upgraded"));
         }

@@ -104,12 +104,6 @@ impl Regions {
         if !self.is_involved() {
             return Err(invalid("this node has no [region] in its configuration, and no route"));
         }
-        if change.format() > self.local.context().links.format().max(hapax_core::regions::FORMAT) {
-            return Err(Refusal::definite(
-                ErrorCode::Version,
-                "this option needs all nodes upgraded, and none held",
-            ));
-        }
         self.local.ask_again(META_SHARD, Task::Status).await?;
         let timeout = changes::CHANGE_TIMEOUT + TASK_TIMEOUT;
         self.status_in(self.local.ask(META_SHARD, Task::Change((route, change)), timeout).await?)
@@ -203,11 +197,8 @@ impl Regions {
             return Err(changed());
         }
 
-        let verb = if self.local.context().links.format() < 4 && !keeps {
-            RegionVerb::Acknowledge(token)
-        } else {
-            RegionVerb::SettleSeen(Box::new(SettleSeen::new(token, keeps, &conflict.kept, &conflict.others)))
-        };
+        let seen = SettleSeen::new(token, keeps, &conflict.kept, &conflict.others);
+        let verb = RegionVerb::SettleSeen(Box::new(seen));
         let shard = self.local.context().map.now().owner(&address).0;
         match &self.local.commit(shard, vec![verb.on(address)]).await?[..] {
             [Reply::Changed] => Err(changed()),

@@ -260,9 +260,6 @@ impl Guest {
 
     /// Begins to answer which routes name the region.
     fn list_routes(&self, id: u64) -> Result<(), Refusal> {
-        if self.local.context().links.format() < 4 {
-            return Err(unavailable("not all its nodes are upgraded and connected"));
-        }
         self.pass_on(id, (META_SHARD, Task::RoutesOf(self.region.clone()), TASK_TIMEOUT), self.slot()?);
         Ok(())
     }

@@ -237,13 +237,7 @@ impl Saving<'_> {
     async fn download(&self, client: &Client, addr: &str, slice: Slice) -> anyhow::Result<File> {
         let mut file = self.backup.create_shard(slice.shard())?;
 
-        // Earlier releases know only the first form, which a shard refuses once it has split.
-        let mut reply = match client.admin(addr, AdminRequest::Export(slice.to_request(self.founded))).await {
-            Err(error) if error.code() == ErrorCode::Version => {
-                client.admin(addr, AdminRequest::Export(slice.to_number())).await?
-            }
-            reply => reply?,
-        };
+        let mut reply = client.admin(addr, AdminRequest::Export(slice.to_request(self.founded))).await?;
         while let AdminReply::Part(part) = reply {
             file.write_all(part.as_slice())?;
             self.bytes.set(self.bytes.get() + part.as_slice().len() as u64);

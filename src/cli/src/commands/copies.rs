@@ -13,13 +13,9 @@ use tokio::time::timeout;
 /// How long a remark may delay a command.
 const REMARK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The routes over some tenants; none if the nodes are of an earlier version, or if the client may not see them.
+/// The routes over some tenants, as far as the client may see them.
 async fn status(session: &Session, under: &Prefix) -> anyhow::Result<RegionStatus> {
-    let is_unknown = |error: &Error| matches!(error.code(), ErrorCode::Version | ErrorCode::Invalid);
-    match session.report(&Question::Region(RegionQuestion::Visible { under: under.clone() })).await {
-        Err(error) if error.downcast_ref().is_some_and(is_unknown) => Ok(RegionStatus::default()),
-        answered => answered,
-    }
+    session.report(&Question::Region(RegionQuestion::Visible { under: under.clone() })).await
 }
 
 /// The same for a remark that may be left out.

@@ -63,8 +63,7 @@ impl Conclusion {
             Self::Nothing(ask) => client.release(ask.clone()).await.map(Replied::into_answer),
             Self::Unknown(ask) => {
                 let said = client.release_unknown(ask.clone()).await.map(Replied::into_answer);
-                // Nodes of an earlier version reject this message, and others may be down: then the mark has the same
-                // effect when the lease ends.
+                // If no node takes it, the mark has the same effect when the lease ends.
                 if said.is_err() && is_marked(holding).await {
                     return Ok(Answer { reply: Reply::Released, witness: None });
                 }

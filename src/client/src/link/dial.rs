@@ -56,7 +56,6 @@ pub(crate) async fn dial(
         bounds,
         routes: Arc::clone(routes),
         env: env.clone(),
-        closed_with: OnceLock::new(),
     });
     let task = env.spawn(drive(Arc::clone(&shared), taken, opened));
     Ok(Link { queue, shared, format: format_of(welcome.version), _task: task })

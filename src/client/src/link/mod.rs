@@ -74,8 +74,6 @@ struct Shared {
     bounds: Bounds,
     routes: Arc<Routes>,
     env: Env,
-    /// The code with which the node has closed the connection.
-    closed_with: OnceLock<ErrorCode>,
 }
 
 /// A connection after its handshake. It closes when the last handle is dropped.
@@ -152,15 +150,7 @@ impl Link {
 
     /// Sends a step of a backup or a recovery.
     pub(crate) async fn admin(&self, request: AdminRequest, deadline: Instant) -> Result<AdminReply, Error> {
-        let answer = self.ask(Purpose::Question, |id| Outgoing::AdminAsk { id, request }, deadline).await;
-        // A node closes the connection on a request that it cannot decode.
-        if answer.is_err() && self.shared.closed_with.get() == Some(&ErrorCode::Invalid) {
-            return Err(Error::definite(
-                ErrorCode::Version,
-                "the node runs an older version that lacks this request",
-            ));
-        }
-        match answer? {
+        match self.ask(Purpose::Question, |id| Outgoing::AdminAsk { id, request }, deadline).await? {
             ToClient::AdminAnswer(answer) => Ok(answer.reply),
             ToClient::Answer(answer) => Err(refused(answer.answer)),
             _ => Err(unexpected()),

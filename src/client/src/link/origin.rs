@@ -44,7 +44,7 @@ impl Origin {
             (_, why) => return unavailable(why.as_deref().unwrap_or("it has no cluster")),
         };
         let known = self.founding.unwrap_or(found);
-        // A node that runs an earlier version, or joined under one, does not know the id of its cluster.
+        // A node that joined under an earlier version does not know the id of its cluster.
         let is_member = table.is_some_and(|table| table.nodes.iter().any(|node| node.id == welcome.node));
         if found != known && !(is_member && [known, found].contains(&FoundingId::FIRST)) {
             return unavailable(&format!(

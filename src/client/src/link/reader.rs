@@ -50,7 +50,6 @@ fn take_all(
             Ok(None) => break Ok(()),
             Ok(Some(frame)) => match ToClient::take(&frame) {
                 Ok(ToClient::Error(error)) => {
-                    shared.closed_with.get_or_init(|| error.refusal.code);
                     break Err(gave_up("the node closed the connection", &error.refusal));
                 }
                 Ok(message) => sort(shared, message, answers),

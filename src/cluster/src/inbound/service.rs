@@ -21,7 +21,6 @@ use hapax_raft::shard::consensus::dispute::DISPUTED;
 use hapax_raft::shard::consensus::snapshot_out::{Ends, SnapshotError, write_snapshot};
 use hapax_raft::shard::tasks::{compare_digests, confirm_leadership, past_exchange, scrub};
 use hapax_raft::status;
-use hapax_raft::transport::STARTING;
 use hapax_raft::transport::boot_check::Guest;
 use hapax_raft::transport::connection::{next_frame, write_out};
 use hapax_wire::ids::NodeId;
@@ -206,7 +205,7 @@ async fn take_request(
         _ => {}
     }
     let Some(router) = peer_state.router() else {
-        return replies.refuse(rpc, Refusal::definite(ErrorCode::Unavailable, STARTING));
+        return replies.refuse(rpc, Refusal::definite(ErrorCode::Unavailable, "the node is starting"));
     };
     let replicas = Arc::clone(router.replicas());
     match body {

@@ -30,7 +30,7 @@ pub fn plan(map: &Map, seen: &Seen) -> Vec<Change> {
     }
     let mut draft = Draft::new(map, seen);
     replace_lost(&mut draft);
-    // A cluster that never changed stays as it was founded, so that an earlier version of Hapax can still run it.
+    // A cluster that never changed keeps the placement of its founding.
     if map.version == 1 {
         return draft.changes;
     }

@@ -224,7 +224,7 @@ async fn the_map_of_a_refused_copy_reaches_no_peer() {
     cluster.start(1).await;
     // The peer has asked for a map at its start, and the copy would send one when it greets the peer.
     let link = cluster.node(0).node.context().links.get(cluster.homes[1].id).unwrap();
-    cluster.wait("the copy is refused", |cluster| is_refused(cluster, 0) && link.knows_boot_records()).await;
+    cluster.wait("the copy is refused", |cluster| is_refused(cluster, 0) && link.format().is_some()).await;
     cluster.stop(0).await;
     cluster.homes[0].storage = newest;
     cluster.start(0).await;

@@ -16,6 +16,12 @@ impl ShardRoute {
         Some(if FormatRules::of(self.format).feeds_whole_records() { record } else { record.in_format_3() })
     }
 
+    /// Whether a feed's cursors name the term and the time of their entry (rule 19).
+    #[must_use]
+    pub fn feeds_positions(&self) -> bool {
+        FormatRules::of(self.format).feeds_positions()
+    }
+
     /// Rule 26: the doubt of a copy must not replace the result that the copy lacks. The lasting gap raises it again if need be.
     fn of_copy(&self, mut record: Record) -> Option<Record> {
         let is_of_gap = record.gap_doubt().is_some_and(|it| it.route == self.route.id);

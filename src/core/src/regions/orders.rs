@@ -55,12 +55,6 @@ impl RouteChange {
             Self::Failover { .. } | Self::FailoverToWeaker { .. } => "failover",
         }
     }
-
-    /// The first command format whose nodes know it.
-    #[must_use]
-    pub fn format(&self) -> u8 {
-        if matches!(self, Self::FailoverToWeaker { .. } | Self::Free) { 4 } else { super::FORMAT }
-    }
 }
 
 /// What this region is for a route. The order of the variants is frozen.

@@ -39,8 +39,7 @@ pub enum GreetError {
     Displaced,
 }
 
-/// Compares boot records with the peer at the other end of a new connection. Returns the id of the peer's boot record;
-/// none if its version does not support this.
+/// Compares boot records with the peer at the other end of a new connection. Returns the id of the peer's boot record.
 ///
 /// # Errors
 /// [`GreetError`]: nothing else may be sent.
@@ -49,7 +48,7 @@ pub async fn greet(
     peer: NodeId,
     stream: &mut Stream,
     decoder: &mut Decoder,
-) -> Result<Option<u64>, GreetError> {
+) -> Result<u64, GreetError> {
     let body = BootReportAsk { boot_records: boot_records.report().await? };
     let mut out = BytesMut::new();
     let confused = |fault: &dyn std::fmt::Display| GreetError::Refused(fault.to_string());
@@ -59,11 +58,10 @@ pub async fn greet(
         next_frame(stream, decoder).await?.ok_or_else(|| io::Error::from(io::ErrorKind::UnexpectedEof))?;
     match PeerFrame::take(&frame).map_err(|fault| confused(&fault))?.body {
         PeerBody::BootReportReply(reply) => match boot_records.receive(peer, &reply.boot_records).await {
-            Standing::Newest(record_id) => Ok(Some(record_id)),
+            Standing::Newest(record_id) => Ok(record_id),
             Standing::Taken => Err(GreetError::Taken),
             Standing::Lacks => Err(GreetError::Lacks),
         },
-        PeerBody::Refused(refused) if refused.refusal.code == ErrorCode::Invalid => Ok(None),
         PeerBody::Refused(refused) if refused.refusal.text == TAKEN => Err(GreetError::Displaced),
         PeerBody::Refused(refused) => Err(GreetError::Refused(refused.refusal.text)),
         _ => Err(GreetError::Refused("the reply does not match the request".to_owned())),
@@ -76,7 +74,7 @@ pub struct Guest {
     /// Its id.
     pub node: NodeId,
     name: String,
-    /// The id of its boot record, once it has reported it; a node of an earlier version never does.
+    /// The id of its boot record, once it has reported one with the number of its start.
     record_id: Option<u64>,
     lacks: bool,
 }

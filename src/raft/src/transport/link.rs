@@ -12,7 +12,6 @@ use crate::transport::connection::{HandshakeError, Introduction, dial, next_fram
 use crate::transport::link_error::LinkError;
 use crate::transport::whereabouts::Whereabouts;
 use bytes::BytesMut;
-use hapax_core::ErrorCode;
 use hapax_wire::Decoder;
 use hapax_wire::ids::NodeId;
 use hapax_wire::map::Map;
@@ -118,8 +117,6 @@ pub struct PeerLink {
     queued_bytes: Arc<AtomicUsize>,
     queued_bytes_max: usize,
     up: Arc<AtomicBool>,
-    knows_follows: Arc<AtomicBool>,
-    knows_boot_records: Arc<AtomicBool>,
     refuses_version: Arc<AtomicBool>,
     addr: Arc<Mutex<String>>,
     version: Arc<AtomicU16>,
@@ -140,8 +137,6 @@ impl PeerLink {
         let (queue, outgoing) = mpsc::unbounded_channel();
         let queued_bytes = Arc::new(AtomicUsize::new(0));
         let up = Arc::new(AtomicBool::new(false));
-        let knows_follows = Arc::new(AtomicBool::new(true));
-        let knows_boot_records = Arc::new(AtomicBool::new(false));
         let refuses_version = Arc::new(AtomicBool::new(false));
         let reached_at = Arc::new(Mutex::new(addr.clone()));
         let version = Arc::new(AtomicU16::new(0));
@@ -157,8 +152,6 @@ impl PeerLink {
             map,
             connect,
             up: Arc::clone(&up),
-            knows_follows: Arc::clone(&knows_follows),
-            knows_boot_records: Arc::clone(&knows_boot_records),
             refuses_version: Arc::clone(&refuses_version),
             version: Arc::clone(&version),
             queued_bytes: Arc::clone(&queued_bytes),
@@ -172,8 +165,6 @@ impl PeerLink {
             queued_bytes,
             queued_bytes_max,
             up,
-            knows_follows,
-            knows_boot_records,
             refuses_version,
             version,
             addr,
@@ -205,12 +196,6 @@ impl PeerLink {
     #[must_use]
     pub fn is_up(&self) -> bool {
         self.up.load(Ordering::Acquire)
-    }
-
-    /// Whether the connected peer supports the exchange of boot records.
-    #[must_use]
-    pub fn knows_boot_records(&self) -> bool {
-        self.knows_boot_records.load(Ordering::Relaxed)
     }
 
     /// Whether the peer refused the last attempt to connect because the nodes have no protocol version in common.
@@ -284,11 +269,8 @@ impl PeerLink {
     /// Queues the question whether a replica still follows a leader; it shares a frame with those of other groups.
     ///
     /// # Errors
-    /// As [`PeerLink::send`]; [`LinkError::Unknown`], here or as the reply, if the peer's version does not support it.
+    /// As [`PeerLink::send`].
     pub fn follows(&self, asked: FollowsOf) -> Result<SmallReply<bool>, LinkError> {
-        if !self.knows_follows.load(Ordering::Relaxed) {
-            return Err(LinkError::Unknown);
-        }
         let (reply, receiver) = oneshot::channel();
         self.queue(Outgoing::Follows { asked, reply }, SMALL_BYTES)?;
         Ok(receiver)
@@ -361,9 +343,6 @@ struct LinkTask {
     map: SharedMap,
     connect: Duration,
     up: Arc<AtomicBool>,
-    /// False once this connection's peer turned out not to support the question whether a replica follows.
-    knows_follows: Arc<AtomicBool>,
-    knows_boot_records: Arc<AtomicBool>,
     refuses_version: Arc<AtomicBool>,
     /// The version spoken on the last connection; 0 before the first.
     version: Arc<AtomicU16>,
@@ -387,8 +366,7 @@ impl LinkTask {
                         tracing::info!(peer = %self.peer, addr, "connected");
                         *self.reached_at.lock() = addr;
                         self.refuses_version.store(false, Ordering::Relaxed);
-                        self.knows_boot_records.store(record_id.is_some(), Ordering::Relaxed);
-                        self.boot_records.set_connected(self.peer, record_id);
+                        self.boot_records.set_connected(self.peer, Some(record_id));
                         let served = self.serve(stream, decoder, &mut outgoing, &mut rpc).await;
                         self.boot_records.set_connected(self.peer, None);
                         if served.is_none() { return }
@@ -438,7 +416,7 @@ impl LinkTask {
     }
 
     /// A connection to the peer that is ready for requests, and the id of the peer's boot record.
-    async fn connect(&self, addr: &str) -> Result<(Stream, Decoder, Option<u64>), ConnectError> {
+    async fn connect(&self, addr: &str) -> Result<(Stream, Decoder, u64), ConnectError> {
         let dialled = dial(addr, &self.me, Channel::Control, self.connect).await;
         let (mut stream, mut decoder, welcome) =
             dialled.inspect_err(|_| self.boot_records.set_unreachable(self.peer))?;
@@ -521,7 +499,6 @@ impl LinkTask {
         let waiting: WaitingMap = Arc::default();
         let peer = stream.peer();
         let (read, write) = tokio::io::split(stream);
-        self.knows_follows.store(true, Ordering::Relaxed);
         self.up.store(true, Ordering::Release);
         let mut refused = self.boot_records.refused();
         let ended = tokio::select! {
@@ -653,10 +630,6 @@ impl LinkTask {
                 let replies =
                     body.groups.iter().map(|replica| ((replica.shard, replica.to), replica.follows));
                 asked.answer(replies, |asked| (asked.shard, asked.to)).fail(&LinkError::Confused);
-            }
-            (Waiting::Follows(asked), PeerBody::Refused(body)) if body.refusal.code == ErrorCode::Invalid => {
-                self.knows_follows.store(false, Ordering::Relaxed);
-                asked.fail(&LinkError::Unknown);
             }
             (Waiting::Forward { left, replies, number }, PeerBody::ForwardReplies(body)) => {
                 let left = left.saturating_sub(body.answers.len());

@@ -21,9 +21,6 @@ pub enum LinkError {
     /// The peer refused the request.
     #[error("the peer refused: {0}")]
     Refused(String),
-    /// The peer's version does not support the request.
-    #[error("the peer does not support the request")]
-    Unknown,
     /// The reply does not match the request.
     #[error("the peer's reply does not match the request")]
     Confused,

@@ -13,6 +13,3 @@ pub mod link_error;
 pub mod links;
 pub mod transfers;
 pub mod whereabouts;
-
-/// The refusal of a node that does not serve its peers yet.
-pub const STARTING: &str = "the node is starting";

@@ -133,7 +133,7 @@ pub(super) fn remove_alone(ledger: &mut Ledger, id: u64, known: &Known) -> Resul
     let may_be_deposed = match entry.phase {
         Phase::Retired { .. } | Phase::Inheriting(_) => return Ok(()),
         _ if entry.side.is_none() => {
-            ledger.leave_empty(id, known.format);
+            ledger.leave_empty(id);
             return Ok(());
         }
         Phase::Adding => false,

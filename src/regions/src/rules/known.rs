@@ -84,7 +84,7 @@ impl Known {
         let is_unknown = is_contradicted
             || exceeds(route.peer, own)
             || exceeds(route.witness, entry.added.witness_limit.unwrap_or(own));
-        self.format >= 4 && !entry.has_lost_votes && is_unknown
+        !entry.has_lost_votes && is_unknown
     }
 
     /// Rule 20: whether the members have had their chance, since a start, to show that this region was set back, and have not.
@@ -121,7 +121,7 @@ impl Known {
     pub(super) fn has_started(&self, entry: &Entry) -> bool {
         let is_unchecked = self.routes.get(&entry.route.id).is_some_and(|it| it.unchecked_since.is_some());
         let has_votes = entry.phase.is_voting() && !entry.has_lost_votes;
-        is_unchecked && has_votes && self.format >= 4
+        is_unchecked && has_votes
     }
 
     /// Rule 26: whether no member is left that could show a start to have been on a copy.

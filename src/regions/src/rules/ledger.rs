@@ -88,12 +88,9 @@ impl Ledger {
     }
 
     /// Ends a route of which this region has no records. It goes on refusing the tenants if they may have some elsewhere.
-    pub(super) fn leave_empty(&mut self, id: u64, format: u8) {
+    pub(super) fn leave_empty(&mut self, id: u64) {
         match self.entry_mut(id) {
-            Some(entry)
-                if entry.added.was_retired
-                    || (format >= 4 && (entry.vote.is_enrolled || entry.has_lost_votes)) =>
-            {
+            Some(entry) if entry.added.was_retired || entry.vote.is_enrolled || entry.has_lost_votes => {
                 entry.phase = Phase::Retired { is_empty: true };
             }
             _ => self.remove(id),

@@ -205,7 +205,7 @@ impl Turn<'_> {
         if is_due || (has_heard && !entry.proposal().is_some_and(|own| is_fresh(&own))) {
             // Rule 25: a silent member may have an extension that this one would hide.
             let limit = entry.vote.of(self.side);
-            if entry.route.witness.is_some() && self.route.witness.is_none() && self.known.format >= 4 {
+            if entry.route.witness.is_some() && self.route.witness.is_none() {
                 entry.added.witness_limit.get_or_insert(limit);
             }
             if let Some(start) = entry.added.start.as_mut().filter(|_| self.route.peer.is_none()) {

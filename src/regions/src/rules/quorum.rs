@@ -46,7 +46,7 @@ impl Quorum<'_> {
         }
 
         let witness = self.route.witness.and_then(|it| it.started_at);
-        if witness.is_some_and(|at| entry.holds_at(at)) && self.known.format >= 4 {
+        if witness.is_some_and(|at| entry.holds_at(at)) {
             entry.added.restarts.witness = witness;
         }
 
@@ -60,9 +60,6 @@ impl Quorum<'_> {
         let by_peer = if entry.is_forced { Some(own) } else { self.stored(entry, self.route.peer) };
         let by_witness = self.stored(entry, self.route.witness);
         let by_one = by_peer.into_iter().chain(by_witness).reduce(Extension::join)?;
-        if self.known.format < 4 {
-            return Some(by_one);
-        }
 
         // A vote that can hide nothing is enough.
         let own_end = entry.added.restarts.own.and_then(|at| end_of_forgotten(entry, at));

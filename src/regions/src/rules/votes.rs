@@ -61,7 +61,7 @@ pub(super) fn vote(
         entry.vote.is_enrolled |= ballot.report.vote.is_enrolled;
 
         // Rule 22: the standby may be cut off from the home when that changes its policies.
-        if entry.side.is_none() && is_newest && known.format >= 4 {
+        if entry.side.is_none() && is_newest {
             entry.added.home_policies = Some(ballot.report.policies);
         }
     }
@@ -94,7 +94,7 @@ pub(super) fn join(
         ledger.data_seeded = ledger.data_seeded.max(known.data_seeded);
     }
     let mut entry = Entry::new(route, side, extension, known.now);
-    entry.added.was_retired = was_retired && known.format >= 4;
+    entry.added.was_retired = was_retired;
     ledger.insert(entry);
     Ok(())
 }
@@ -125,9 +125,7 @@ pub(super) fn leave(ledger: &mut Ledger, id: u64, sender: Sender, known: &Known)
 
     match entry.phase {
         Phase::Retired { .. } => {}
-        Phase::Standby if is_home && (entry.side.is_none() || is_unused) => {
-            ledger.leave_empty(id, known.format)
-        }
+        Phase::Standby if is_home && (entry.side.is_none() || is_unused) => ledger.leave_empty(id),
         Phase::Standby | Phase::Emptying if is_home => entry.phase = Phase::Retired { is_empty: false },
         _ => return Err(unavailable("the sender is no longer the home of the route")),
     }

@@ -120,9 +120,7 @@ pub(crate) async fn batch(
 
         // Rule 20.
         Part::SetBack => {
-            if region.context().links.format() >= 4 {
-                region.ask(META_SHARD, Task::SetBack(ask.route), leaders::TASK_TIMEOUT).await?;
-            }
+            region.ask(META_SHARD, Task::SetBack(ask.route), leaders::TASK_TIMEOUT).await?;
             Err(unavailable("the shard was set back to a copy of its disk"))
         }
     }
@@ -252,7 +250,7 @@ impl Source {
 
     /// The term and the time of an entry; `None` if it is purged, or the other region cannot take them (rule 19).
     fn entry_at(&self, index: u64) -> Result<Option<(u64, LogTime)>, String> {
-        if self.route.format < 4 {
+        if !self.route.feeds_positions() {
             return Ok(None);
         }
         match self.log.read(index, index + 1, LOG_BYTES_MAX) {

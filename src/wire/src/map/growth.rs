@@ -77,7 +77,7 @@ impl std::fmt::Display for ShardsUpdate {
     }
 }
 
-/// A change of the map that concerns splits. Released programs match on all of [`super::Change`], so that cannot have them.
+/// A change of the map that concerns splits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SplitChange {
     /// An order of an operator, or of the planner.

@@ -26,7 +26,7 @@ pub struct Lineage {
     pub old: Vec<ReplicaId>,
     /// The first incarnation of each range that was skipped.
     pub(super) skipped: Vec<u16>,
-    /// In the row of the meta shard: the splits of the cluster. Released programs name every field of a map and a row.
+    /// In the row of the meta shard: the splits of the cluster.
     pub(super) growth: Option<Box<Growth>>,
     /// In the row of the meta shard: the losses of the cluster.
     pub(super) losses: Option<Box<Losses>>,

@@ -1,4 +1,4 @@
-//! Two nodes compare which clusters they belong to. A peer before version 4 replies with [`super::Refused`].
+//! Two nodes compare which clusters they belong to.
 
 use super::body::body;
 use crate::founding::NodeState;

@@ -26,8 +26,8 @@ pub struct Header {
     /// Whether every caller may read every record's detail by get: so while no authentication is set.
     #[serde(default = "yes", skip_serializing_if = "is_true")]
     pub everyone_reads: bool,
-    /// Whether nodes of the previous version took part. While they do, a key that was released after its mark may refuse
-    /// a corrected request.
+    /// Whether nodes of the previous version took part. While they do, a claim that says nothing about the mark
+    /// may be taken over.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_old_nodes: bool,
     /// Whether log time may be far ahead of all clocks that a leader knows. Imported records then last longer by as much.

@@ -218,8 +218,6 @@ pub(crate) struct Record<'h> {
     pub(crate) attempt: u32,
     /// Whether every attempt so far released its claim, or still may: none lapsed, or left a checkpoint with a mark.
     pub(crate) vouched: bool,
-    /// Whether any attempt was marked when it was released.
-    pub(crate) released_marked: bool,
     /// The last resolve that decided this very token, if there was one.
     pub(crate) verdict: Option<Ref<'h, Resolve>>,
     /// Whether its holder left it in doubt by an error. While that lasts, a view says so in place of an outcome.

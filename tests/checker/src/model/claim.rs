@@ -66,11 +66,10 @@ impl<'h> Model<'h> {
             return;
         }
         let Some(record) = cell.record else { return self.granted(cell, claim, reply, event, now, out) };
-        let may_refuse = self.has_old_nodes && record.released_marked && record.order.is_none();
         let fits = match (record.row(claim), reply) {
             (Row::Own, _) => return self.same_request(cell, claim, reply, event, now, out),
             (Row::New, Reply::Granted(_)) => return self.granted(cell, claim, reply, event, now, out),
-            (Row::New, _) => may_refuse && self.is_mismatch(&record, claim, reply),
+            (Row::New, _) => false,
             (Row::OtherKind, _) => {
                 *reply == Reply::Mismatch { algorithm: false, fields: Vec::new(), revision: true }
             }
@@ -143,8 +142,7 @@ impl<'h> Model<'h> {
         } else {
             Instant::exactly(sent_ms)
         };
-        let too_old = sent.after(self.policy.retention_success_ms).after(self.policy.memory_ms);
-        if self.has_old_nodes { Instant { lo: 0, ..too_old } } else { too_old }
+        sent.after(self.policy.retention_success_ms).after(self.policy.memory_ms)
     }
 
     fn is_mismatch(&self, record: &Record<'h>, claim: &Claim, reply: &Reply) -> bool {
@@ -181,8 +179,7 @@ impl<'h> Model<'h> {
         // The claim's own mark tells of no earlier effect.
         let prior_fits =
             granted.prior_mark == prior_mark || granted.prior_mark && marked && !record.is_unused;
-        let may_hide = self.has_old_nodes && !record.is_unused;
-        let mark_fits = granted.marked.is_none_or(|said| said == marked || may_hide && !said);
+        let mark_fits = granted.marked.is_none_or(|said| said == marked);
         let fits = granted.recovered
             && granted.attempt == record.attempt
             && granted.previous == record.current()
@@ -285,7 +282,6 @@ impl<'h> Model<'h> {
             token,
             attempt: before.map_or(1, |record| record.attempt + 1),
             vouched: before.is_none_or(|record| record.vouched),
-            released_marked: before.is_some_and(|record| record.released_marked),
             verdict: None,
             has_failed: false,
             has_reason: false,

@@ -86,7 +86,6 @@ impl<'h> Model<'h> {
             token: Token::Unknown { places: event.places },
             attempt: 1,
             vouched: false,
-            released_marked: false,
             verdict: None,
             has_failed: false,
             has_reason: false,

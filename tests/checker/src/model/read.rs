@@ -52,9 +52,10 @@ impl<'h> Model<'h> {
             && (says_class || view.marked == shown.marked)
             && view.class == shown.class.filter(|_| may_read)
             && (view.detail.is_some() == may_read || !whole);
-        let detail_fits = view.detail.as_ref().is_none_or(|detail| {
-            may_read && (!whole || fits_detail(detail, &shown, &record, self.has_old_nodes))
-        });
+        let detail_fits = view
+            .detail
+            .as_ref()
+            .is_none_or(|detail| may_read && (!whole || fits_detail(detail, &shown, &record)));
         if let Some(stage) = (fits && detail_fits).then(|| self.timed(&record.stage, view)).flatten() {
             out.push((cell.with(Record { token: Token::Known(view.token), stage, ..record }), now));
         }
@@ -103,21 +104,19 @@ fn shown<'a>(stage: &'a Stage<'_>) -> Shown<'a> {
     }
 }
 
-fn fits_detail(detail: &Detail, shown: &Shown<'_>, record: &Record<'_>, has_old_nodes: bool) -> bool {
+fn fits_detail(detail: &Detail, shown: &Shown<'_>, record: &Record<'_>) -> bool {
     let erased = shown.kind == StateKind::Spent;
     let label = record.origin.label().filter(|_| !erased);
     let trace = record.trace.as_deref().filter(|_| !erased);
     let shows_reason = detail.outcome.as_ref().is_some_and(|reason| reason.class == Class::Error);
     let is_released =
         matches!(record.stage, Stage::Open { cause: Cause::Released, .. } | Stage::InDoubt { .. });
-    let outcome_fits = if record.has_failed && shown.kind == StateKind::InDoubt {
-        shows_reason
-    } else if record.has_reason && is_released {
-        // Older formats keep no reason.
-        shows_reason || has_old_nodes && detail.outcome.is_none()
-    } else {
-        detail.outcome.as_ref() == shown.outcome
-    };
+    let outcome_fits =
+        if record.has_failed && shown.kind == StateKind::InDoubt || record.has_reason && is_released {
+            shows_reason
+        } else {
+            detail.outcome.as_ref() == shown.outcome
+        };
     outcome_fits
         && same_payload(detail.checkpoint.as_ref(), shown.checkpoint)
         && detail.label.as_ref() == label

@@ -69,32 +69,6 @@ impl<'h> Model<'h> {
                 Call::Claim(_) | Call::GiveUp(_) | Call::Get(_) | Call::List(_) | Call::Import(_) => return,
             };
             accept(event, effect, &cell, now, out);
-            if let Some(effect) =
-                self.before_format_4(&cell, &record, call, now).filter(|_| self.has_old_nodes)
-            {
-                accept(event, effect, &cell, now, out);
-            }
-        }
-    }
-
-    /// What a verb does in the earlier formats, where that differs.
-    fn before_format_4(
-        &self,
-        cell: &Cell<'h>,
-        record: &Record<'h>,
-        call: &Call,
-        now: Instant,
-    ) -> Option<Effect<'h>> {
-        match (call, record.stage) {
-            (Call::Complete(_), Stage::Open { cause: Cause::Resolved, .. }) => {
-                Some(Effect::Keep(Reply::Fenced))
-            }
-            (Call::Forget(forget), stage) if forget.mode == ForgetMode::Erase && self.is_doubtful(record) => {
-                let is_allowed = forget.force || !matches!(stage, Stage::Claimed { .. });
-                is_allowed
-                    .then(|| Effect::Leave(Reply::Forgotten, cell.with(self.erased_unended(record, now))))
-            }
-            _ => None,
         }
     }
 
@@ -262,8 +236,7 @@ impl<'h> Model<'h> {
         }
         let stage = self.open(record, Cause::Released, now, checkpoint, marked);
         let vouched = record.vouched && !(marked && checkpoint.is_some());
-        let released_marked = record.released_marked || marked;
-        Effect::Leave(Reply::Released, cell.with(Record { vouched, released_marked, ..record.staged(stage) }))
+        Effect::Leave(Reply::Released, cell.with(Record { vouched, ..record.staged(stage) }))
     }
 
     fn resolve(

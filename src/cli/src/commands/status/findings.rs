@@ -162,7 +162,7 @@ pub(super) fn is_refusal(error: &Error) -> bool {
     matches!(error.code(), ErrorCode::Forbidden | ErrorCode::Unauthenticated)
 }
 
-/// Whether the node accepts new claims; earlier versions do not report this.
+/// Whether the node accepts new claims.
 fn can_lead(status: &NodeStatus) -> bool {
     !status.log.iter().any(|figure| figure.name == CAN_LEAD && figure.value == 0)
 }

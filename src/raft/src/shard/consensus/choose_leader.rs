@@ -52,7 +52,7 @@ pub fn choose(
         return leader;
     }
     let is_fit = |replica: &&ReplicaId| can_lead(replica) && (are_all_slow || !has_slow_syncs(replica));
-    // A node of an earlier version reports no load, and would hand back what it is given.
+    // A node that has not reported its load yet may hand back what it is given.
     let mut reporting = voters.iter().filter(|it| load(it).flatten().is_some());
     let gathers = |it: &&ReplicaId| load(it).flatten().is_some_and(|load| !load.wants_spread);
     let gathered = reporting.clone().find(|it| Some(it.node()) == gathering).filter(gathers);
@@ -69,7 +69,7 @@ mod tests {
     const BUSY: Option<Load> = Some(Load { wants_spread: true, has_slow_syncs: false });
     const SLOW: Option<Load> = Some(Load { wants_spread: false, has_slow_syncs: true });
     const STARVED: Option<Load> = Some(Load { wants_spread: true, has_slow_syncs: true });
-    const OLD: Option<Load> = None;
+    const UNREPORTED: Option<Load> = None;
 
     fn node(n: usize) -> NodeId {
         NodeId::from_u64((n as u64 + 1) << 20)
@@ -89,7 +89,7 @@ mod tests {
         assert_eq!(chosen(1, &[(0, CALM), (1, CALM)]), 0, "the third node is down");
         assert_eq!(chosen(0, &[(0, BUSY), (1, CALM), (2, CALM)]), 1);
         assert_eq!(chosen(0, &[(0, CALM), (1, CALM), (2, BUSY)]), 0, "only the gathering node judges");
-        assert_eq!(chosen(2, &[(0, OLD), (1, CALM), (2, CALM)]), 1);
+        assert_eq!(chosen(2, &[(0, UNREPORTED), (1, CALM), (2, CALM)]), 1);
         assert_eq!(chosen(2, &[(1, CALM), (2, CALM)]), 1, "the gathering node is down");
         assert_eq!(chosen(2, &[(0, BUSY), (2, CALM)]), 2, "the preferred node is down");
     }
@@ -102,12 +102,12 @@ mod tests {
         assert_eq!(chosen(1, &[(0, SLOW), (1, SLOW), (2, SLOW)]), 1);
         assert_eq!(chosen(0, &[(0, SLOW), (1, SLOW)]), 0);
         assert_eq!(chosen(0, &[(0, STARVED), (1, STARVED), (2, SLOW)]), 1, "they share the work");
-        assert_eq!(chosen(1, &[(1, SLOW), (2, OLD)]), 1, "the old node would hand it back");
+        assert_eq!(chosen(1, &[(1, SLOW), (2, UNREPORTED)]), 1, "the silent node might hand it back");
     }
 
     #[test]
     fn the_chosen_leader_chooses_itself() {
-        let states = [None, Some(CALM), Some(BUSY), Some(SLOW), Some(STARVED), Some(OLD)];
+        let states = [None, Some(CALM), Some(BUSY), Some(SLOW), Some(STARVED), Some(UNREPORTED)];
         for number in 0..216 {
             let state = |n: usize| Some((n, states[number / [1, 6, 36][n] % 6]?));
             let loads: Vec<_> = (0..3).filter_map(state).collect();

@@ -21,14 +21,12 @@ use crate::base::codec;
 use crate::shard::consensus::state::ReplicaState;
 use crate::shard::consensus::state_machine::RaftGroup;
 use crate::shard::consensus::voters::Voters;
-use crate::transport::link::PeerLink;
-use crate::transport::link_error::LinkError;
 use crate::transport::links::Links;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use hapax_store::log::GroupLog;
 use hapax_wire::ids::ReplicaId;
-use hapax_wire::peer::{AppendOutcome, Ballot, Beat, FollowsOf};
+use hapax_wire::peer::FollowsOf;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
@@ -121,22 +119,7 @@ impl Leadership {
     async fn ask(&self, voter: u64, me: u64, term: u64) -> Option<u64> {
         let link = self.links.get(ReplicaId::from_u64(voter).node())?;
         let asked = FollowsOf { shard: self.shard.shard, to: voter, term, leader: me };
-        let reply = async { link.follows(asked)?.await.unwrap_or(Err(LinkError::Broken)) };
-        let follows = match reply.await {
-            Err(LinkError::Unknown) => self.ask_by_heartbeat(&link, voter, me, term).await,
-            reply => reply.unwrap_or(false),
-        };
+        let follows = link.follows(asked).ok()?.await.ok()?.ok()?;
         follows.then_some(voter)
-    }
-
-    /// Asks a voter whose node does not support the question yet: it accepts a heartbeat only from a leader that it
-    /// follows.
-    async fn ask_by_heartbeat(&self, link: &PeerLink, voter: u64, me: u64, term: u64) -> bool {
-        let ballot = Ballot { term, replica: me, committed: true };
-        let beat = Beat { shard: self.shard.shard, from: me, to: voter, ballot, prev: None, committed: None };
-        match link.beat(beat) {
-            Ok(reply) => matches!(reply.await, Ok(Ok(AppendOutcome::Success(_)))),
-            Err(_) => false,
-        }
     }
 }

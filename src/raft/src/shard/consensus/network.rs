@@ -127,7 +127,7 @@ impl Network {
 
     fn error(&self, error: &LinkError, action: openraft::RPCTypes) -> RPCError<Types> {
         match error {
-            LinkError::Down | LinkError::Full | LinkError::Refused(_) | LinkError::Unknown => {
+            LinkError::Down | LinkError::Full | LinkError::Refused(_) => {
                 RPCError::Unreachable(Unreachable::new(error))
             }
             LinkError::Timeout => RPCError::Timeout(Timeout {

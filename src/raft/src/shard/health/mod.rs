@@ -100,7 +100,7 @@ impl Health {
         self.disk() == Disk::Writes
     }
 
-    /// Whether a peer should lead. One that has not reported may run an earlier version, and counts as able to.
+    /// Whether a peer should lead. One that has not reported yet counts as able to.
     #[must_use]
     pub fn peer_can_lead(&self, peer: NodeId) -> bool {
         self.peers.lock().get(&peer).is_none_or(|peer| peer.can_lead)
@@ -188,14 +188,6 @@ impl Health {
         self.peer_loads.lock().retain(|peer, _| map.node(*peer).is_some());
         if map.policies.is_some() {
             self.settings.lock().retain(|setting| setting.name != policies::SETTING);
-        }
-    }
-
-    /// Forgets a peer's last reply to `request`.
-    pub(crate) fn forget(&self, peer: NodeId, request: &PeerBody) {
-        match request {
-            PeerBody::LoadAsk(_) => drop(self.peer_loads.lock().remove(&peer)),
-            _ => drop(self.peers.lock().remove(&peer)),
         }
     }
 

@@ -49,9 +49,6 @@ async fn round(context: &Context, entries: &mut u64) {
 
 async fn exchange_with(boot_records: &BootRecords, link: &Arc<PeerLink>) {
     let Ok(report) = boot_records.report().await else { return };
-    if !link.knows_boot_records() {
-        return;
-    }
     let size = 64 + 32 * (report.own.len() + report.known.len());
     if let Ok(PeerBody::BootReportReply(reply)) =
         link.ask(BootReportAsk { boot_records: report }, size, 2 * EXCHANGE_INTERVAL).await

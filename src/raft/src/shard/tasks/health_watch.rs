@@ -6,7 +6,6 @@ use crate::shard::health::serving::{Facts, Serving, serving};
 use crate::shard::health::{load, patience};
 use crate::shard::replica::Replica;
 use crate::shard::replica::replicas::Replicas;
-use crate::transport::STARTING;
 use crate::transport::link::PeerLink;
 use crate::transport::link_error::LinkError;
 use futures_util::future::{join, join_all};
@@ -25,8 +24,6 @@ use tokio::time::{Instant, sleep};
 const SELF_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How often each peer is asked.
 const PEER_POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a peer that did not know the request is not asked again: it logs each one.
-const UNSUPPORTED_BACKOFF: Duration = Duration::from_secs(15);
 /// After this time without a leader, any replica stands for election, whatever the state of its disk.
 const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -155,52 +152,35 @@ pub fn of_group(context: &Context, replica: &Replica) -> Serving {
 
 /// Asks the peers until `stop`.
 pub async fn ask_peers(context: Arc<Context>, mut stop: Stopping) {
-    // Separately: a peer of an earlier version may know only one of the requests.
-    let asking = join(keep_asking(&context, HealthAsk.into()), keep_asking(&context, LoadAsk.into()));
+    let asking = async {
+        loop {
+            context.health.follow(&context.map.now());
+            let links = context.links.all();
+            let both =
+                |link| join(ask(&context, link, HealthAsk.into()), ask(&context, link, LoadAsk.into()));
+            join_all(links.iter().map(Arc::as_ref).map(both)).await;
+            sleep(PEER_POLL_INTERVAL).await;
+        }
+    };
     tokio::select! {
-        _ = asking => {}
+        () = asking => {}
         () = stop.wait() => {}
     }
 }
 
-async fn keep_asking(context: &Context, request: PeerBody) {
-    let mut left_alone: HashMap<NodeId, Instant> = HashMap::new();
-    loop {
-        {
-            let now = Instant::now();
-            context.health.follow(&context.map.now());
-            left_alone.retain(|_, until| *until > now);
-            let mut asked = context.links.all();
-            asked.retain(|link| !left_alone.contains_key(&link.peer()));
-            let refused = join_all(asked.iter().map(|link| ask(context, link, &request))).await;
-            left_alone.extend(refused.into_iter().flatten().map(|peer| (peer, now + UNSUPPORTED_BACKOFF)));
-        }
-        sleep(PEER_POLL_INTERVAL).await;
-    }
-}
-
-/// Asks one peer; returns it if it refuses.
-async fn ask(context: &Context, link: &PeerLink, request: &PeerBody) -> Option<NodeId> {
-    match link.ask(request.clone(), 16, PEER_POLL_INTERVAL).await {
+async fn ask(context: &Context, link: &PeerLink, request: PeerBody) {
+    match link.ask(request, 16, PEER_POLL_INTERVAL).await {
         Ok(PeerBody::Health(report)) => {
             let name = context.links.config_of(link.peer()).map(|peer| peer.name).unwrap_or_default();
             context.health.update(link.peer(), &name, &report);
-            None
         }
         Ok(PeerBody::Load(load)) => {
             context.health.peer_loads.lock().insert(link.peer(), load);
-            None
-        }
-        Err(LinkError::Refused(why)) if why != STARTING => {
-            // It may run an earlier version again: its reports from before that do not count.
-            context.health.forget(link.peer(), request);
-            Some(link.peer())
         }
         Err(error) if !link.is_up() || matches!(error, LinkError::Refused(_)) => {
             context.health.expect_start(link.peer());
-            None
         }
         // Its last report still counts.
-        _ => None,
+        _ => {}
     }
 }

@@ -28,7 +28,7 @@
 //! - `import STATE …` is explained in `imports.rs`; a view of its record says `imported`.
 //! - `claim n1 mark not_after N [waits]`: a marking claim; its grant says `marked`, or `untold` if the recorder lacks the field.
 //!   `plain`: a claim that says nothing about the mark.
-//!   `give_up n1`: its release by the nonce. `stranger`: by another principal. `old_nodes`: the run has some.
+//!   `give_up n1`: its release by the nonce. `stranger`: by another principal.
 //! - `executed [T1] [apart] [cancelled]`: an execution, whose work began under that token or never.
 //! - `splits F MAX`: founded with F shards, it may get MAX. `shard N`: who answers. `lift N`: a token is N entries higher.
 //!   `moved`: refused with a witness. `twice`: a page repeats its row. `jump MS shard N`: that shard's time may jump.
@@ -151,7 +151,6 @@ impl Teller {
                 shard: Some(words[3].parse().unwrap()),
             }),
             "private" => self.history.header.everyone_reads = false,
-            "old_nodes" => self.history.header.has_old_nodes = true,
             "executed" => self.history.executions.push(Execution {
                 address: address("shop", "pay", b"k"),
                 marks_with_claim: !words.contains(&"apart"),
