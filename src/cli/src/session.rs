@@ -51,7 +51,7 @@ impl Session {
             client = Box::pin(stopped) => (client?, true),
             never = notify => never,
         };
-        Ok(Self { client: client.with_release_reasons(), is_stopped })
+        Ok(Self { client, is_stopped })
     }
 
     /// Another client with connections of its own; `None` unless it reaches this session's cluster, with this founding.
@@ -115,9 +115,9 @@ impl Session {
         self.client.env().wall_ms()
     }
 
-    /// The number of data shards in the cluster.
+    /// The number of data shards at the founding, which a listing names.
     pub(crate) fn shards(&self) -> u32 {
-        u32::try_from(self.client.table().shards.len()).unwrap_or(u32::MAX)
+        self.client.founded_shards()
     }
 
     /// The client.

@@ -50,7 +50,7 @@ impl Client {
             let answer = inner.call(self.request(ask), until, &mut in_doubt).await;
             // Once one copy is answered, another copy still in flight has no further effect.
             in_doubt = answer.as_ref().is_err_and(|error| !error.is_definite());
-            answers.push((at, answer.map(|answer| self.shown(answer))));
+            answers.push((at, answer));
         }
         answers
     }

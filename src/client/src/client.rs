@@ -44,7 +44,6 @@ pub struct Client {
     pub(crate) made: Arc<Inner>,
     timeout: Duration,
     not_after: Option<LogTime>,
-    shows_release_reasons: bool,
     pub(crate) trace: TraceSource,
 }
 
@@ -167,7 +166,7 @@ impl Client {
         let env = env.protected(&config)?;
         let (timeout, origin) = (config.timeout, Origin::new(config.cluster, reads_stopped));
         let made = Arc::new(Inner::new(env, config, origin, Home::here()));
-        Ok(Self { timeout, not_after: None, shows_release_reasons: false, trace: TraceSource::Current, made })
+        Ok(Self { timeout, not_after: None, trace: TraceSource::Current, made })
     }
 
     /// The client's state in this process.
@@ -193,21 +192,6 @@ impl Client {
         Self { not_after: Some(time), ..self.clone() }
     }
 
-    /// The same client, whose gets and lists also return [why a claim was released](crate::View::release_reason).
-    /// Read the outcomes of its views with [`View::outcome`](crate::View::outcome).
-    #[must_use]
-    pub fn with_release_reasons(&self) -> Self {
-        Self { shows_release_reasons: true, ..self.clone() }
-    }
-
-    /// The answer as this client's caller may see it.
-    pub(crate) fn shown(&self, mut answer: Answer) -> Answer {
-        if !self.shows_release_reasons {
-            answer.reply.hide_release_reasons();
-        }
-        answer
-    }
-
     /// Sends any request and returns the raw answer, bypassing the cache. Waits are not extended beyond the 60 s that a
     /// node lets a call wait; the typed verbs do that.
     ///
@@ -220,7 +204,7 @@ impl Client {
             _ => 0,
         });
         let until = self.until(self.inner().env.now(), wait.min(NODE_WAIT_MAX));
-        self.inner().call(self.traced(request), until, &mut false).await.map(|answer| self.shown(answer))
+        self.inner().call(self.traced(request), until, &mut false).await
     }
 
     /// For Hapax's own programs: like [`Client::call`], but claims and gets wait as long as the typed verbs do.
@@ -237,18 +221,17 @@ impl Client {
         Ok(Answer { reply: replied.reply, witness: replied.witness })
     }
 
-    /// The latest known table of the shards that the cluster was founded with. Each stands for all that it has split into.
+    /// The latest known table of the shards. While shards split, their numbers may have gaps.
     #[must_use]
     pub fn table(&self) -> Arc<ShardTable> {
         let none_yet = || Arc::new(ShardTable { version: 0, shards: Vec::new(), nodes: Vec::new() });
-        self.inner().routes.table().unwrap_or_else(none_yet)
+        self.inner().routes.whole_table().unwrap_or_else(none_yet)
     }
 
-    /// For the command line: the same, with the shards that splits have added. Their numbers may have gaps.
-    #[doc(hidden)]
+    /// The number of shards that the cluster was founded with. In a listing, each stands for all that it has split into.
     #[must_use]
-    pub fn whole_table(&self) -> Arc<ShardTable> {
-        self.inner().routes.whole_table().unwrap_or_else(|| self.table())
+    pub fn founded_shards(&self) -> u32 {
+        self.inner().routes.shards()
     }
 
     /// Reloads the shard table.

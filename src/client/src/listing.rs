@@ -56,7 +56,7 @@ impl ListRequest {
     fn ask(&self, shard: u32, after: Option<Address>) -> ListAsk {
         ListAsk {
             shard,
-            tenant: self.tenant.clone(),
+            tenants: self.tenant.clone().into(),
             operation: self.operation.clone(),
             state: self.state,
             after,
@@ -147,7 +147,6 @@ async fn fetch(client: Client, ask: ListAsk) -> (u32, Result<(Page, Option<Witne
     let shard = ask.shard;
     let until = client.until(client.inner().env.now(), Duration::ZERO);
     let answer = client.inner().call(client.request(Ask::List(ask)), until, &mut false).await;
-    let answer = answer.map(|answer| client.shown(answer));
     let page = answer.map_err(Error::made_definite).and_then(|answer| match answer.reply {
         Reply::Page(page) => Ok((page, answer.witness)),
         other => Err(unexpected_reply(other)),

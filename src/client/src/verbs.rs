@@ -112,7 +112,6 @@ impl Client {
         loop {
             let request = self.request(Ask::Get(get.clone()));
             let answer = self.inner().call(request, until, &mut false).await.map_err(Error::made_definite)?;
-            let answer = self.shown(answer);
             if matches!(&answer.reply, Reply::State(view) if view.state == StateKind::Claimed)
                 && until.wait.is_some_and(|wait| self.inner().env.now() < wait)
             {

@@ -16,6 +16,7 @@ use crate::error::{ErrorCode, Refusal};
 use crate::record::ViewLevel;
 use crate::reply::Reply;
 use crate::request::{Ask, ListAsk};
+use crate::tenants::Tenants;
 use crate::text::Principal;
 use crate::view::StateKind;
 use foldhash::fast::FixedState;
@@ -170,7 +171,11 @@ impl<'a> AccessTarget<'a> {
 
     fn of_range(range: &'a ListAsk) -> Self {
         let operation = range.operation.as_ref().map(|operation| operation.as_str().as_bytes());
-        Self { tenant: range.tenant.as_str().as_bytes(), operation }
+        // All tenants also with an operation: where a page ends reveals an address of any other.
+        range
+            .tenants
+            .top()
+            .map_or(Self::EVERYTHING, |top| Self { tenant: top.as_str().as_bytes(), operation })
     }
 }
 
@@ -357,7 +362,7 @@ impl Grants<'_> {
     /// As for [`Access::check`].
     pub fn check(self, ask: &Ask) -> Result<Permit, Refusal> {
         let is_reserved = match ask.range() {
-            Some(range) => range.tenant.is_reserved() && !range.is_of_all_tenants(),
+            Some(range) => range.tenants.top().is_some_and(|top| top.is_reserved()),
             None => ask.address().is_some_and(Address::is_reserved),
         };
         let client = match self {
@@ -398,8 +403,7 @@ impl Grants<'_> {
                     (Role::Operator, ReadRights::OPERATOR),
                 ],
             ),
-            // Also with an operation: where a page ends reveals an address of any other.
-            Ask::List(ask) if ask.is_of_all_tenants() => {
+            Ask::List(ask) if ask.tenants == Tenants::All => {
                 let why = "a listing of all tenants needs the role reader or operator for `*`";
                 client
                     .any_of(&AccessTarget::EVERYTHING, listers(ask.state))
@@ -407,7 +411,7 @@ impl Grants<'_> {
             }
             Ask::List(ask) => client.any_of(&AccessTarget::of_range(ask), listers(ask.state)),
             Ask::Import(ask) => needs(Role::Operator, &ask.address),
-            Ask::Export(ask) if ask.list.is_of_all_tenants() => client
+            Ask::Export(ask) if ask.list.tenants == Tenants::All => client
                 .any_of(&AccessTarget::EVERYTHING, EXPORTERS)
                 .map_err(|_| forbidden("tenant", "an export of all tenants needs the role reader for `*`")),
             Ask::Export(ask) => client.any_of(&AccessTarget::of_range(&ask.list), EXPORTERS),

@@ -97,9 +97,12 @@ impl<'de, C> BorrowDecode<'de, C> for Blob {
 /// those bytes. [`fields_except!`](crate::fields_except) leaves the field out of them.
 ///
 /// A further field takes a third tag, which carries the earlier one too and is listed first: `4 => Name(Type).newer + field`.
+///
+/// A variant after `written_as` has the tag of another one. It is read as that one, and its container tells the two apart.
 #[macro_export]
 macro_rules! tagged {
     ($enum:ident { $($tag:literal => $variant:ident $(($inner:ty))?),+ $(,)? }
+     $(written_as { $shared:literal => $alias:ident })?
      $(extended { $($second:literal => $extended:ident($holder:ty).$field:ident $(+ $earlier:ident)*),+ $(,)? })?) => {
         impl ::bincode::enc::Encode for $enum {
             fn encode<E: ::bincode::enc::Encoder>(
@@ -116,6 +119,10 @@ macro_rules! tagged {
                         ::bincode::enc::Encode::encode(&tag, encoder)?;
                         $($crate::tagged!(@encode inner encoder $inner);)?
                     })+
+                    $(Self::$alias(inner) => {
+                        let tag: u8 = $shared;
+                        ::bincode::enc::Encode::encode(&(tag, inner), encoder)?;
+                    })?
                 }
                 Ok(())
             }

@@ -11,6 +11,7 @@ use crate::money::Money;
 use crate::nonce::Nonce;
 use crate::outcome::Outcome;
 use crate::policy::{OnGap, Terms};
+use crate::protect::Protect;
 use crate::record::Record;
 use crate::regions::{KnownGaps, RegionVerb};
 use crate::revision::Revision;
@@ -20,6 +21,8 @@ use crate::text::{Label, Principal, Reason, Trace};
 use crate::time::LogTime;
 use crate::token::Token;
 use crate::{fields_except, tagged};
+use bincode::de::Decoder;
+use bincode::error::DecodeError;
 use bincode::{Decode, Encode};
 
 /// The newest command format that this code can apply. A replica that reads a newer one stops.
@@ -50,7 +53,7 @@ pub struct Batch {
 }
 
 /// One verb on one address.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode)]
 pub struct Command {
     /// The command format; see [`FORMAT`].
     pub format: u8,
@@ -63,6 +66,16 @@ pub struct Command {
     /// What to do.
     pub verb: Verb,
 }
+
+impl<C> Decode<C> for Command {
+    fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        let (format, principal, not_after, address) = Decode::decode(decoder)?;
+        let verb = Protect::recognise(Verb::decode(decoder)?, format, &principal);
+        Ok(Self { format, principal, not_after, address, verb })
+    }
+}
+
+bincode::impl_borrow_decode!(Command);
 
 /// The mutating verbs. The tags are frozen.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,13 +104,15 @@ pub enum Verb {
     Split(Box<SplitVerb>),
     /// Decide a doubt, unless it has changed since it was read.
     ResolveSeen(Box<IfUnchanged<Resolve>>),
+    /// The leader's note that a second run was stopped.
+    Protect(Protect),
 }
 tagged!(Verb {
     1 => Claim(Claim), 2 => Renew(Renew), 3 => Complete(Complete), 4 => Release(Release),
     5 => Resolve(Resolve), 6 => Forget(Forget), 7 => ReleaseUnknown(Release), 9 => Import(Box<Import>),
     11 => GiveUp(Nonce), 12 => Region(RegionVerb), 15 => Split(Box<SplitVerb>),
     16 => ResolveSeen(Box<IfUnchanged<Resolve>>),
-} extended {
+} written_as { 2 => Protect } extended {
     19 => Claim(Claim).gaps + lacks_id + dated + forgotten_at + on_gap + mark + revision,
     18 => Claim(Claim).lacks_id + dated + forgotten_at + on_gap + mark + revision,
     17 => Claim(Claim).dated + forgotten_at + on_gap + mark + revision,
@@ -119,6 +134,7 @@ impl Verb {
             Self::Import(_) => "import",
             Self::Region(_) => "region",
             Self::Split(_) => "split",
+            Self::Protect(_) => "protect",
         }
     }
 
@@ -130,7 +146,10 @@ impl Verb {
             Self::Claim(Claim { gaps: Some(_), .. }) => crate::regions::losses::FORMAT,
             Self::Claim(Claim { revision: Some(_), .. } | Claim { mark: true, .. }) => 3,
             Self::Claim(Claim { forgotten_at: Some(_), .. }) | Self::ResolveSeen(_) => 4,
-            Self::Claim(Claim { on_gap: Some(_), .. }) | Self::Import(_) | Self::GiveUp(_) => 3,
+            Self::Claim(Claim { on_gap: Some(_), .. })
+            | Self::Import(_)
+            | Self::GiveUp(_)
+            | Self::Protect(_) => 3,
             Self::Region(verb) => verb.format(),
             Self::Split(_) => crate::split::FORMAT,
             Self::Claim(_) | Self::Renew(_) | Self::Release(_) | Self::Forget(_) => FORMAT_OLDEST,

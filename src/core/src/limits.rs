@@ -34,9 +34,6 @@ pub const LIST_ROWS: u32 = 1000;
 pub const ENTRY_COMMANDS: usize = 512;
 /// Command bytes in one log entry; a single larger command gets an entry of its own.
 pub const ENTRY_BYTES: usize = 256 * 1024;
-/// Added to a requested retention, it makes that a lower bound: the policy's applies if it is longer. A node of 0.2.0 takes
-/// the sum for the longest retention that the policy allows.
-pub const RETENTION_AT_LEAST: u64 = 1 << 63;
 /// The maximum wait of a claim or get, ms.
 pub const WAIT_MS: u64 = 60_000;
 /// The maximum number of data shards in a cluster.

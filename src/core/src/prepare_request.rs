@@ -3,7 +3,7 @@
 //! This step looks up the policy, checks limits and clamps durations; its result is self-contained.
 
 use crate::access::ReadRights;
-use crate::address::{Address, META_SHARD, Operation};
+use crate::address::{Address, META_SHARD, Operation, Tenant};
 use crate::bytes::Blob;
 use crate::command::{Claim, Command, Complete, Correction, Forget, Import, Release, Renew, Resolve};
 use crate::command::{Verb, Verdict, VerdictComplete};
@@ -20,7 +20,9 @@ use crate::quota::QuotaLimits;
 use crate::reply::Reply;
 use crate::request::{Ask, ClaimAsk, CompleteAsk, CorrectAsk, ExportAsk, ListAsk, RenewAsk};
 use crate::request::{Request, ResolveAsk};
+use crate::retention::Retention;
 use crate::seen_doubt::IfUnchanged;
+use crate::tenants::Tenants;
 use crate::text::Principal;
 use crate::time::LogTime;
 use crate::verbs::claim::shadow;
@@ -253,18 +255,20 @@ fn decided(
 
 fn list(ask: &ListAsk) -> Result<ListAsk, Refusal> {
     // If a listing covers the tenants below too, it includes all their operations, so a page can end at any of them.
-    let inside = |after: &Address| {
-        let is_own = after.tenant() == ask.tenant.as_str();
+    let is_inside = |top: &Tenant, after: &Address| {
         let is_asked = |operation: &Operation| after.operation() == operation.as_str();
-        ask.tenant.covers(after.tenant()) && (!is_own || ask.operation.as_ref().is_none_or(is_asked))
+        top.covers(after.tenant())
+            && (after.tenant() != top.as_str() || ask.operation.as_ref().is_none_or(is_asked))
     };
-    if ask.is_of_all_tenants() {
+    match (&ask.tenants, &ask.after) {
         // Its records need the role admin.
-        if ask.shard == META_SHARD {
+        (Tenants::All, _) if ask.shard == META_SHARD => {
             return Err(Invalid::new("shard", "the meta shard has no records of tenants").into());
         }
-    } else if !ask.after.as_ref().is_none_or(inside) {
-        return Err(Invalid::new("after", "outside of what is listed").into());
+        (Tenants::Under(top), Some(after)) if !is_inside(top, after) => {
+            return Err(Invalid::new("after", "outside of what is listed").into());
+        }
+        _ => {}
     }
     Ok(ListAsk { limit: ask.limit.clamp(1, limits::LIST_ROWS), ..ask.clone() })
 }
@@ -290,8 +294,11 @@ impl Policy {
             OutcomeClass::Rejected => self.retention_rejected_ms,
             OutcomeClass::Error => self.retention_error_ms,
         };
-        let least_ms = asked_ms.and_then(|ms| ms.checked_sub(limits::RETENTION_AT_LEAST));
-        let asked_ms = least_ms.map(|ms| ms.max(usual_ms)).or(asked_ms);
-        asked_ms.unwrap_or(usual_ms).max(self.retention_min_ms).min(self.retention_max_ms)
+        let wanted_ms = match asked_ms.map(Retention::of_request) {
+            Some(Retention::Exactly(ms)) => ms,
+            Some(Retention::AtLeast(ms)) => ms.max(usual_ms),
+            None => usual_ms,
+        };
+        wanted_ms.max(self.retention_min_ms).min(self.retention_max_ms)
     }
 }

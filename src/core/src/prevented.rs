@@ -95,7 +95,7 @@ pub fn event(found: Option<&Record>, command: &Command, reply: &Reply, now: LogT
             claim_event(reply, prevented)
         }
         // Most claims that are given up were never granted, so `fenced` is no news.
-        Verb::Import(_) | Verb::GiveUp(_) | Verb::Region(_) | Verb::Split(_) => None,
+        Verb::Import(_) | Verb::GiveUp(_) | Verb::Region(_) | Verb::Split(_) | Verb::Protect(_) => None,
         Verb::Complete(complete) if refutes_release(complete, reply, record) => {
             Some(Event::Conflict { resolved: true })
         }

@@ -2,56 +2,73 @@
 //!
 //! Contract: the note changes no reply and no deadline, and lasts as long as the incarnation. The leader proposes it
 //! beside the reply that stopped the second run; no caller can send it, and no reply depends on its success.
-//!
-//! [`Verb`] is part of the client's frozen interface and cannot get a new variant. So the note travels as a renewal of
-//! the shadow token, which has no effect, under a principal that no client can have. `seq` carries the incarnation.
 
 use crate::address::Address;
-use crate::command::{Command, Renew, Verb};
+use crate::command::{Command, FORMAT, Renew, Verb};
 use crate::formats::FormatRules;
 use crate::prevented::Prevented;
 use crate::record::Record;
 use crate::reply::Reply;
 use crate::text::Principal;
-use crate::time::LogTime;
 use crate::token::Token;
-use crate::transition::Transition;
+use crate::transition::{Transition, VerbInput};
+use bincode::enc::{Encode, Encoder};
+use bincode::error::EncodeError;
 
-/// The command that notes a stopped run in its record. `None` if the record has no value or has the note already, or if
-/// not all nodes support it: `format` is the newest that they do.
+/// The note. Its bytes are those of a renewal of the shadow token, by a principal that no client can have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Protect {
+    /// The incarnation in which a run was stopped.
+    pub incarnation: Token,
+}
+
+impl Encode for Protect {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        let seq = self.incarnation.as_u64();
+        Renew { token: Token::NONE, seq, lease_ms: 0, checkpoint: None, mark: false }.encode(encoder)
+    }
+}
+
+impl Protect {
+    /// The verb of a decoded command: a note, if it has the bytes of one.
+    pub(crate) fn recognise(verb: Verb, format: u8, principal: &Principal) -> Verb {
+        match verb {
+            Verb::Renew(Renew { token: Token::NONE, seq, lease_ms: 0, checkpoint: None, mark: false })
+                if principal.is_protection() && FormatRules::of(format).notes_protection() =>
+            {
+                Verb::Protect(Self { incarnation: Token::from(seq) })
+            }
+            verb => verb,
+        }
+    }
+}
+
+/// The command that notes a stopped run in its record, in this `format`. `None` if the record has no value, or has the note
+/// already.
 #[must_use]
 pub fn command(address: &Address, prevented: &Prevented, format: u8) -> Option<Command> {
+    debug_assert!(format <= FORMAT, "a leader proposes no format that it cannot apply");
     let has_value = prevented.value.is_some_and(|value| value.minor_units() > 0);
-    (has_value && !prevented.is_protected && FormatRules::of(format).notes_protection()).then(|| {
-        let seq = prevented.incarnation.as_u64();
-        let renew = Renew { token: Token::NONE, seq, lease_ms: 0, checkpoint: None, mark: false };
-        let (principal, address) = (Principal::of_protection(), address.clone());
-        Command { format, principal, not_after: None, address, verb: Verb::Renew(renew) }
+    (has_value && !prevented.is_protected && FormatRules::of(format).notes_protection()).then(|| Command {
+        format,
+        principal: Principal::of_protection(),
+        not_after: None,
+        address: address.clone(),
+        verb: Verb::Protect(Protect { incarnation: prevented.incarnation }),
     })
 }
 
 /// Whether a command is such a note.
 #[must_use]
 pub fn is_note(command: &Command) -> bool {
-    incarnation(command).is_some()
+    matches!(command.verb, Verb::Protect(_))
 }
 
-fn incarnation(command: &Command) -> Option<u64> {
-    let Verb::Renew(renew) = &command.verb else { return None };
-    let is_note = renew.token.is_none()
-        && FormatRules::of(command.format).notes_protection()
-        && command.principal.is_protection();
-    is_note.then_some(renew.seq)
-}
-
-/// Applies a note to the record as stored; `None` for every other command.
-pub(crate) fn apply(stored: Option<&Record>, command: &Command, now: LogTime) -> Option<Transition> {
-    let incarnation = incarnation(command)?;
-    // From the record with expiry applied: replicas differ in what they have already shrunk or reclaimed.
-    Some(match stored.and_then(|record| record.settle(now)) {
-        Some(record) if record.incarnation.as_u64() == incarnation && !record.is_protected => {
-            Transition::put(Reply::Ignored, Record { is_protected: true, ..record.into_owned() })
+pub(crate) fn apply(note: Protect, input: &VerbInput<'_>) -> Transition {
+    match input.found {
+        Some(record) if record.incarnation == note.incarnation && !record.is_protected => {
+            Transition::put(Reply::Ignored, Record { is_protected: true, ..record.clone() })
         }
         _ => Transition::keep(Reply::Ignored),
-    })
+    }
 }

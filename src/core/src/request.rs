@@ -1,6 +1,6 @@
 //! A caller's request, before the leader applies the policy.
 
-use crate::address::{Address, Operation, Tenant};
+use crate::address::{Address, Operation};
 use crate::bytes::Blob;
 use crate::command::{FORMAT_OLDEST, ForgetMode};
 use crate::dated::Dated;
@@ -14,6 +14,7 @@ use crate::outcome::Outcome;
 use crate::portable::Portable;
 use crate::revision::Revision;
 use crate::seen_doubt::IfUnchanged;
+pub use crate::tenants::Tenants;
 use crate::text::{Label, Reason, Trace};
 use crate::time::LogTime;
 use crate::token::Token;
@@ -153,7 +154,7 @@ impl Ask {
             Self::Complete(ask) => ask.outcome.format(),
             Self::Resolve(ask) => ask.outcome.as_ref().map_or(FORMAT_OLDEST, Outcome::format),
             Self::ReleaseUnknown(_) | Self::Correct(_) => 2,
-            Self::List(ask) if ask.is_of_all_tenants() => 3,
+            Self::List(ListAsk { tenants: Tenants::All, .. }) => 3,
             Self::Claim(ask) if ask.resumable || ask.dated.is_some() || ask.is_lasting => 5,
             Self::Claim(ClaimAsk { revision: Some(_), .. } | ClaimAsk { mark: true, .. }) => 3,
             Self::Import(_) | Self::Export(_) | Self::GiveUp(_) => 3,
@@ -347,9 +348,8 @@ pub struct GetAsk {
 pub struct ListAsk {
     /// The shard.
     pub shard: u32,
-    /// The tenant whose records to list, including those of the tenants below it. See also
-    /// [`ListAsk::of_all_tenants`].
-    pub tenant: Tenant,
+    /// The tenants whose records to list.
+    pub tenants: Tenants,
     /// List only this operation; all operations if `None`.
     pub operation: Option<Operation>,
     /// List only records in this state; all states if `None`.
@@ -361,25 +361,17 @@ pub struct ListAsk {
 }
 
 impl ListAsk {
-    /// The name that stands for all tenants.
-    const ALL_TENANTS: &str = ".cluster/all-tenants";
-
-    /// The first page of all records of a data shard, whatever their tenant. Set the other fields to narrow it or to
-    /// continue. It needs the role reader or operator for `*`.
-    ///
-    /// The encoding of a listing is frozen and always has a tenant, so this one names `.cluster/all-tenants`: no record
-    /// has that tenant, and no client can write one. An older node would answer an empty page, so the listing has
-    /// [command format](Ask::format) 3, and is refused with `version` until every node knows it.
+    /// The first page of all records of a data shard. Set the other fields to narrow it or to continue.
     #[must_use]
     pub fn of_all_tenants(shard: u32) -> Self {
-        let tenant = Tenant::new(Self::ALL_TENANTS).expect("the name is a valid path");
-        Self { shard, tenant, operation: None, state: None, after: None, limit: limits::LIST_ROWS }
-    }
-
-    /// Whether it is a listing [of all tenants](ListAsk::of_all_tenants).
-    #[must_use]
-    pub fn is_of_all_tenants(&self) -> bool {
-        self.tenant.as_str() == Self::ALL_TENANTS
+        Self {
+            shard,
+            tenants: Tenants::All,
+            operation: None,
+            state: None,
+            after: None,
+            limit: limits::LIST_ROWS,
+        }
     }
 }
 

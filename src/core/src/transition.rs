@@ -113,9 +113,6 @@ pub(crate) fn decide_in(
         let text = "the log time is past not_after";
         return Transition::keep(Reply::Error(Refusal::definite(ErrorCode::TooLate, text)));
     }
-    if let Some(noted) = crate::protect::apply(found, command, at.time) {
-        return noted;
-    }
     let settled = found.and_then(|record| record.settle(at.time));
     let input = VerbInput { found: settled.as_deref(), format, principal: &command.principal, at, stamp };
     match &command.verb {
@@ -129,6 +126,7 @@ pub(crate) fn decide_in(
         Verb::ReleaseUnknown(release) => verbs::release::apply_unknown(release, &input),
         Verb::Import(import) => verbs::import::apply(import, &input),
         Verb::GiveUp(nonce) => verbs::give_up::apply(*nonce, &input),
+        Verb::Protect(note) => crate::protect::apply(*note, &input),
         // These need the state of the shard: see `apply_entry`.
         Verb::Region(_) | Verb::Split(_) => Transition::keep(Reply::Ignored),
     }

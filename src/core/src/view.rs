@@ -1,7 +1,6 @@
 //! The parts of a record that get and list return.
 
 mod bytes;
-mod release_reason;
 
 use crate::address::Address;
 use crate::bytes::Blob;
@@ -10,7 +9,7 @@ use crate::outcome::{Outcome, OutcomeClass};
 use crate::resolution::Resolution;
 use crate::revision::Revisions;
 use crate::tagged;
-use crate::text::{Label, Trace};
+use crate::text::{Label, Reason, Trace};
 use crate::time::LogTime;
 use crate::token::Token;
 use bincode::{Decode, Encode};
@@ -37,6 +36,11 @@ impl StateKind {
     /// Every state.
     pub const ALL: [Self; 6] =
         [Self::Absent, Self::Claimed, Self::Open, Self::InDoubt, Self::Completed, Self::Spent];
+
+    /// Whether no holder and no outcome is there, so that the reason of a release explains the state.
+    pub(crate) fn has_release_reason(self) -> bool {
+        matches!(self, Self::Open | Self::InDoubt)
+    }
 
     /// The stable name.
     #[must_use]
@@ -79,12 +83,27 @@ pub struct View {
     pub imported: bool,
 }
 
+impl View {
+    /// Why the last holder released its claim, if the record is open or in doubt because of that.
+    #[must_use]
+    pub fn release_reason(&self) -> Option<&str> {
+        self.detail.as_ref()?.release_reason.as_ref().map(Reason::as_str)
+    }
+
+    /// The outcome of the operation, if it is stored and the caller may see it.
+    #[must_use]
+    pub fn outcome(&self) -> Option<&Outcome> {
+        self.detail.as_ref()?.outcome.as_ref()
+    }
+}
+
 /// The part of a record that needs the matching fingerprint or the reader role.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ViewDetail {
-    /// The outcome, while it is stored. A caller that asked for the [reasons of releases](View::release_reason) reads it
-    /// with [`View::outcome`].
+    /// The outcome, while it is stored.
     pub outcome: Option<Outcome>,
+    /// Open, in doubt: why the last holder released its claim.
+    pub release_reason: Option<Reason>,
     /// The recovery point; empty if there is none.
     pub checkpoint: Blob,
     /// The last claim's label.

@@ -35,7 +35,7 @@ use futures_util::future::BoxFuture;
 use hapax_core::regions::orders::{RegionStatus, RouteChange};
 use hapax_core::regions::{Closing, GapStatus, Prefix, RegionVerb, SettleSeen};
 use hapax_core::split::Slice;
-use hapax_core::{Access, Address, ErrorCode, META_SHARD, Refusal, Reply, Token};
+use hapax_core::{Access, Address, META_SHARD, Refusal, Reply, Token};
 use hapax_host::net::TcpListener;
 use hapax_host::stop::StopFlag;
 use hapax_raft::base::call::{Call, Caller};

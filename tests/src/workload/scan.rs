@@ -88,8 +88,14 @@ async fn list_all(caller: &mut Caller, targets: &Targets, deadline: Instant) -> 
         for name in super::policy::TENANTS {
             for shard in 0..targets.shards {
                 let tenant = Tenant::new(format!("{}/{name}", family.name))?;
-                let mut ask =
-                    ListAsk { shard, tenant, operation: None, state: None, after: None, limit: 1000 };
+                let mut ask = ListAsk {
+                    shard,
+                    tenants: tenant.into(),
+                    operation: None,
+                    state: None,
+                    after: None,
+                    limit: 1000,
+                };
                 loop {
                     let request = asks::request(Ask::List(ask.clone()));
                     let reply = caller.insist(&request, 8).await;

@@ -258,7 +258,7 @@ async fn release_reasons(api: &Api) -> Result<()> {
     let address = address("default", "payments.charge", "order-6")?;
     let ask = GetAsk { address, fingerprint: None, wait_ms: 0, stale: false };
     let GetReply::State(view) = api.0.client().await?.get(ask).await?.reply;
-    ensure!(view.detail.is_some_and(|detail| detail.outcome.is_none()));
+    ensure!(view.release_reason() == Some(REASON) && view.outcome().is_none(), "{view:?}");
     until("the reason in a log", WITHIN, async || {
         (0..3).any(|i| api.0.log(i).contains(REASON)).then_some(()).ok_or("no node logged it".to_owned())
     })

@@ -93,7 +93,7 @@ async fn an_operator_doubles_the_shards_and_every_view_follows() -> Result<()> {
         metric(&metrics, "hapax_shards", &[]) == 6.0 && moved[0] == moved[1] && moved[0] > 50.0,
         "{moved:?}"
     );
-    ensure!(client.table().shards.len() == 3 && client.whole_table().shards.len() == 6);
+    ensure!(client.founded_shards() == 3 && client.table().shards.len() == 6);
 
     // No configuration changes.
     cluster.stop(0).await?;

@@ -266,7 +266,7 @@ fn given_away(asked: Slice, saved: Slice) -> impl Iterator<Item = Slice> {
 
 /// The client addresses of a shard's replicas, the leader first; those of all nodes for a shard that has just opened.
 fn replicas(client: &Client, shard: u32) -> Vec<String> {
-    let table = client.whole_table();
+    let table = client.table();
     let Some(entry) = table.shards.iter().find(|entry| entry.shard == shard) else {
         return table.nodes.iter().map(|node| node.client_addr.clone()).collect();
     };

@@ -1,10 +1,9 @@
 //! What this region lacks of the records of its routes, for the commands that read records.
 
 use crate::session::Session;
-use hapax_client::Error;
 use hapax_core::regions::Prefix;
 use hapax_core::regions::orders::{RegionStatus, RouteRole};
-use hapax_core::{Address, ErrorCode, Reply, StateKind};
+use hapax_core::{Address, Reply, StateKind};
 use hapax_server::backup::routes::RouteCopy;
 use hapax_server::telemetry::report::{Question, RegionQuestion};
 use std::time::Duration;

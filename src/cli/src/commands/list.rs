@@ -113,6 +113,10 @@ impl ListArgs {
             limit: rows.min(limits::LIST_ROWS),
             ..ListAsk::of_all_tenants(shard)
         };
-        Ask::List(if self.all { of_all } else { ListAsk { tenant: globals.tenant.clone(), ..of_all } })
+        Ask::List(if self.all {
+            of_all
+        } else {
+            ListAsk { tenants: globals.tenant.clone().into(), ..of_all }
+        })
     }
 }

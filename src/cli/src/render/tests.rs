@@ -53,6 +53,7 @@ fn view() -> View {
         marked: false,
         class: Some(OutcomeClass::Rejected),
         detail: Some(ViewDetail {
+            release_reason: None,
             outcome: Some(Outcome {
                 class: OutcomeClass::Rejected,
                 result: "card declined".into(),

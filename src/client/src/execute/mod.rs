@@ -69,6 +69,7 @@ use crate::revised::{Revised, RevisionClaim};
 use crate::{Address, Answer, ErrorCode, Label, LogTime, Money, OutcomeClass, Reply, Trace, Witness};
 use conclusion::Conclusion;
 use guard::{Claiming, Running};
+use hapax_core::Retention;
 use hapax_core::request::CompleteAsk;
 use holding::Holding;
 use payload::Payload;
@@ -90,7 +91,7 @@ const CLAIMS_MAX: u32 = 3;
 pub struct Execute {
     client: Client,
     claim: ClaimRequest,
-    retention: Option<Duration>,
+    pub(crate) retention: Option<Retention>,
     marks_first: bool,
     runs_in_outage: bool,
 }
@@ -170,7 +171,7 @@ impl Execute {
 
     /// How long the result is replayed; by default as the policy says for its class.
     pub fn retention(mut self, retention: Duration) -> Self {
-        self.retention = Some(retention);
+        self.retention = Some(Retention::Exactly(u64::try_from(retention.as_millis()).unwrap_or(u64::MAX)));
         self
     }
 
@@ -408,7 +409,7 @@ impl Execute {
     }
 
     fn retention_ms(&self) -> Option<u64> {
-        self.retention.map(|span| u64::try_from(span.as_millis()).unwrap_or(u64::MAX))
+        self.retention.map(Retention::to_request)
     }
 }
 

@@ -48,7 +48,7 @@ impl Client {
     /// [`Execute::recover`](crate::Execute::recover) for that time. Needs the role `resolver`.
     pub fn reconcile(&self, tenant: Tenant, operation: Operation, after: Duration) -> Reconcile {
         let doubts = ListRequest::new(tenant).operation(operation).state(StateKind::InDoubt);
-        Reconcile { client: self.with_release_reasons(), doubts, after }
+        Reconcile { client: self.clone(), doubts, after }
     }
 }
 

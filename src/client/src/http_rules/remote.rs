@@ -232,7 +232,7 @@ impl Route {
 
     pub(crate) fn retention_ms(&self) -> Option<u64> {
         let least_ms = u64::try_from(self.retention()?.as_millis()).ok()?;
-        least_ms.checked_add(hapax_core::limits::RETENTION_AT_LEAST)
+        Some(hapax_core::Retention::AtLeast(least_ms).to_request())
     }
 
     /// Resolves a key in doubt with the response that its retries get.

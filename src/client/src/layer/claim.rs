@@ -128,9 +128,7 @@ impl Local<'_> {
         if self.settings.route.retries_failures() {
             execute = execute.manual_mark();
         }
-        if let Some(ms) = self.settings.route.retention_ms() {
-            execute = execute.retention(Duration::from_millis(ms));
-        }
+        execute.retention = self.settings.route.retention_ms().map(hapax_core::Retention::of_request);
         if let Some(time) = self.first_sent {
             execute = execute.first_sent(time);
         }

@@ -17,7 +17,7 @@ use hapax_wire::client::{Hello, ToClient, Welcome};
 use hapax_wire::version::format_of;
 use hapax_wire::{ClusterId, Decoder, Frame, Message, MessageFault, Versions, limits};
 use parking_lot::RwLock;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc;
 

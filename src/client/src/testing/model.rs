@@ -87,7 +87,7 @@ impl Model {
 
     fn page(&self, ask: &ListAsk, now: LogTime) -> Page {
         let is_covered = |address: &Address| {
-            ask.tenant.covers(address.tenant())
+            ask.tenants.top().is_none_or(|top| top.covers(address.tenant()))
                 && ask.operation.as_ref().is_none_or(|wanted| wanted.as_str() == address.operation())
         };
         let from = ask.after.as_ref().map_or(Bound::Unbounded, Bound::Excluded);

@@ -182,7 +182,14 @@ pub(crate) fn stale(key: &str) -> Ask {
 /// All records of shard 0.
 pub(crate) fn list() -> Ask {
     let tenant = Tenant::new("acme").unwrap();
-    Ask::List(ListAsk { shard: 0, tenant, operation: None, state: None, after: None, limit: 1000 })
+    Ask::List(ListAsk {
+        shard: 0,
+        tenants: tenant.into(),
+        operation: None,
+        state: None,
+        after: None,
+        limit: 1000,
+    })
 }
 
 /// The refusal that an answer is.

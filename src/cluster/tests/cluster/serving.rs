@@ -166,7 +166,8 @@ async fn a_page_of_an_idle_shard_shows_what_has_lapsed_and_nothing_later_than_it
     let Ask::Claim(short) = claim("k", 1, 0) else { panic!("no claim") };
     token_of(&cluster.ask(0, Ask::Claim(ClaimAsk { lease_ms: Some(1000), ..short.clone() })).await);
     let tenant = Tenant::new(short.address.tenant()).unwrap();
-    let list = ListAsk { shard: 0, tenant, operation: None, state: None, after: None, limit: 10 };
+    let list =
+        ListAsk { shard: 0, tenants: tenant.into(), operation: None, state: None, after: None, limit: 10 };
     let deadline = Instant::now() + Duration::from_secs(30);
     loop {
         let answer = cluster.ask(0, Ask::List(list.clone())).await;
@@ -221,7 +222,7 @@ async fn a_listing_has_the_records_of_the_tenants_below() {
         loop {
             let list = ListAsk {
                 shard: 0,
-                tenant: tenant.clone(),
+                tenants: tenant.clone().into(),
                 operation: operation.clone(),
                 state: None,
                 after,

@@ -46,7 +46,6 @@ impl Record {
             revisions: self.revisions(),
             imported: self.imported.is_some(),
         }
-        .with_release_reason(self.release_reason.as_ref())
     }
 
     fn detail(&self, level: ViewLevel) -> Option<ViewDetail> {
@@ -63,6 +62,7 @@ impl Record {
         };
         Some(ViewDetail {
             outcome,
+            release_reason: self.release_reason.clone().filter(|_| self.state.kind().has_release_reason()),
             checkpoint,
             label: self.label.clone(),
             first_trace: self.first_trace.clone(),
@@ -84,9 +84,8 @@ impl View {
         match level {
             ViewLevel::Full => {}
             ViewLevel::Summary => {
-                let is_reason = self.may_carry_reason();
                 if let Some(detail) = &mut self.detail {
-                    detail.outcome.take_if(|_| !is_reason);
+                    detail.outcome = None;
                     detail.checkpoint = Blob::default();
                 }
             }

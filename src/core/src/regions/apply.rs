@@ -15,7 +15,6 @@ use crate::formats::FormatRules;
 use crate::nonce::Nonce;
 use crate::outcome::{Metadata, Outcome, OutcomeClass, Payload};
 use crate::policy::Policy;
-use crate::protect;
 use crate::record::{Record, State};
 use crate::reply::Reply;
 use crate::seen_doubt::GapsOver;
@@ -75,7 +74,7 @@ pub(crate) fn apply(
             _ => unavailable("this region does not drop its copy of the route"),
         },
         // A note is no change that the other region must have.
-        _ if protect::is_note(command) => decide(stored, command, at, at.time),
+        Verb::Protect(_) => decide(stored, command, at, at.time),
         _ => match table.admission(&command.address, time_of_horizon(command, at)) {
             Admission::All => serve(stored, command, site),
             Admission::OnlyComplete(refusal) if matches!(command.verb, Verb::Complete(_)) => {

@@ -34,7 +34,7 @@ fn get(address: Address) -> Ask {
 fn list(tenant: &str, operation: Option<&str>) -> Ask {
     Ask::List(ListAsk {
         shard: 0,
-        tenant: Tenant::new(tenant).unwrap(),
+        tenants: Tenant::new(tenant).unwrap().into(),
         operation: operation.map(|operation| Operation::new(operation).unwrap()),
         state: None,
         after: None,

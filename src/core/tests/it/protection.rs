@@ -3,6 +3,7 @@
 use crate::stages::{Stage, stage};
 use crate::world::*;
 use hapax_core::command::{Command, FORMAT, ForgetMode};
+use hapax_core::command::{Renew, Verb};
 use hapax_core::facts::{ClaimEnd, Facts, How};
 use hapax_core::prevented::Prevented;
 use hapax_core::{LogTime, Money, OutcomeClass, Principal, Record, Reply, Token, protect};
@@ -78,9 +79,23 @@ fn only_the_leader_makes_notes_and_only_for_values_that_all_nodes_can_keep() {
     for value in [None, euros(0)] {
         assert_eq!(protect::command(&address(), &Prevented { value, ..prevented }, FORMAT), None);
     }
-    let of_a_caller = Command { principal: Principal::default(), ..note(staged.token) };
-    for command in [of_a_caller, in_format(2, note(staged.token))] {
-        assert_eq!(staged.world.clone().step(staged.now, &command), (Reply::Ignored, false));
+}
+
+#[test]
+fn a_note_has_the_bytes_of_a_renewal_and_no_caller_can_make_them_one() {
+    let config = bincode::config::standard();
+    let bytes = |command: &Command| bincode::encode_to_vec(command, config).unwrap();
+    let read_back =
+        |command: &Command| bincode::decode_from_slice::<Command, _>(&bytes(command), config).unwrap().0;
+
+    let note = note(Token::from(77));
+    let renew = Renew { token: Token::NONE, seq: 77, lease_ms: 0, checkpoint: None, mark: false };
+    let renewal = Command { verb: Verb::Renew(renew), ..note.clone() };
+    assert_eq!(bytes(&note), bytes(&renewal));
+    assert_eq!(read_back(&renewal), note);
+
+    for other in [Command { principal: Principal::default(), ..renewal.clone() }, in_format(2, renewal)] {
+        assert_eq!(read_back(&other), other);
     }
 }
 

@@ -182,8 +182,8 @@ fn retentions_are_the_class_s_or_clamped() {
         (Error, None, 300_000),
         (Error, Some(1), 1000),
         (Success, Some(77_000), 77_000),
-        (Success, Some(hapax_core::limits::RETENTION_AT_LEAST + 77_000), day),
-        (Success, Some(hapax_core::limits::RETENTION_AT_LEAST + 31 * day), 31 * day),
+        (Success, Some(hapax_core::Retention::AtLeast(77_000).to_request()), day),
+        (Success, Some(hapax_core::Retention::AtLeast(31 * day).to_request()), 31 * day),
         (Success, Some(u64::MAX), 365 * day),
     ];
     for (class, asked, given) in cases {
@@ -392,7 +392,7 @@ fn a_listing_is_bounded_and_goes_on_only_inside_its_range() {
     let list = |limit, after: Option<(&str, &str)>| {
         Ask::List(ListAsk {
             shard: 3,
-            tenant: Tenant::new("acme").unwrap(),
+            tenants: Tenant::new("acme").unwrap().into(),
             operation: Some(Operation::new("pay").unwrap()),
             state: None,
             after: after.map(|(tenant, operation)| address_of(tenant, operation, "k")),
@@ -408,7 +408,7 @@ fn a_listing_is_bounded_and_goes_on_only_inside_its_range() {
     refused(prepare(list(1, Some(("zeta", "pay")))), ErrorCode::Invalid, "after");
     let all = Ask::List(ListAsk {
         shard: 0,
-        tenant: Tenant::new("acme").unwrap(),
+        tenants: Tenant::new("acme").unwrap().into(),
         operation: None,
         state: None,
         after: Some(address_of("acme", "refund", "k")),

@@ -45,7 +45,14 @@ fn get_ask(key: &str) -> GetAsk {
 #[test]
 fn asks_have_their_names_and_go_to_the_shard_of_their_address() {
     let tenant = Tenant::new("acme").unwrap();
-    let list = Ask::List(ListAsk { shard: 5, tenant, operation: None, state: None, after: None, limit: 1 });
+    let list = Ask::List(ListAsk {
+        shard: 5,
+        tenants: tenant.into(),
+        operation: None,
+        state: None,
+        after: None,
+        limit: 1,
+    });
     assert_eq!((list.name(), list.shard(8)), ("list", 5));
     let mut places = BTreeSet::new();
     for n in 0..40 {

@@ -65,7 +65,7 @@ fn change(ledger: &mut Ledger, event: Event, known: &Known) -> Result<(), Refusa
         Event::RemovedElsewhere { id } => ledger.change_entry(id, |it| it.be_left_behind(now)),
         Event::AskedToVote { id, sender, ballot } => votes::vote(ledger, id, sender, &ballot, known)?,
         Event::AskedToJoin { join, side } => votes::join(ledger, *join, side, known)?,
-        Event::AskedToLeave { id, sender } => votes::leave(ledger, id, sender, known)?,
+        Event::AskedToLeave { id, sender } => votes::leave(ledger, id, sender)?,
 
         Event::Add(route) => changes::add(ledger, *route, known)?,
         Event::AllJoined { id, first } => ledger.change_entry(id, |it| changes::begin_to_serve(it, first)),

@@ -59,7 +59,6 @@ impl Quorum<'_> {
         let own = entry.vote.of(self.side);
         let by_peer = if entry.is_forced { Some(own) } else { self.stored(entry, self.route.peer) };
         let by_witness = self.stored(entry, self.route.witness);
-        let by_one = by_peer.into_iter().chain(by_witness).reduce(Extension::join)?;
 
         // A vote that can hide nothing is enough.
         let own_end = entry.added.restarts.own.and_then(|at| end_of_forgotten(entry, at));

@@ -114,7 +114,7 @@ pub(super) fn check_room(ledger: &Ledger, prefix: &Prefix) -> Result<(), Refusal
     }
 }
 
-pub(super) fn leave(ledger: &mut Ledger, id: u64, sender: Sender, known: &Known) -> Result<(), Refusal> {
+pub(super) fn leave(ledger: &mut Ledger, id: u64, sender: Sender) -> Result<(), Refusal> {
     let Some(entry) = ledger.entry_mut(id) else { return Ok(()) };
     let is_home = sender.owns(entry.vote.promised);
     // The home has never served the route, so nothing was copied.

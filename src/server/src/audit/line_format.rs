@@ -268,8 +268,7 @@ impl Entry {
                 self.force = ask.force;
             }
             Ask::List(ask) | Ask::Export(ExportAsk { list: ask, .. }) => {
-                self.tenant =
-                    Some(if ask.is_of_all_tenants() { "*" } else { ask.tenant.as_str() }.to_owned());
+                self.tenant = Some(ask.tenants.top().map_or("*", |top| top.as_str()).to_owned());
                 self.operation = ask.operation.as_ref().map(|operation| operation.as_str().to_owned());
             }
         }

@@ -72,7 +72,7 @@ fn variable_bytes(command: &Command) -> usize {
         }
         Verb::Forget(forget) => forget.reason.as_str().len(),
         Verb::Import(import) => import_bytes(import),
-        Verb::GiveUp(_) => 0,
+        Verb::GiveUp(_) | Verb::Protect(_) => 0,
         Verb::ResolveSeen(verdict) => encoded_bytes(verdict),
         Verb::Split(verb) => encoded_bytes(verb),
         Verb::Region(RegionVerb::Merge(merge)) => encoded_bytes(&merge.record),

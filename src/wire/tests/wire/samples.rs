@@ -620,7 +620,7 @@ fn asks() -> Vec<Ask> {
         }),
         Ask::List(ListAsk {
             shard: 3,
-            tenant: Tenant::new("acme").unwrap(),
+            tenants: Tenant::new("acme").unwrap().into(),
             operation: Some(Operation::new("payments.charge").unwrap()),
             state: Some(StateKind::InDoubt),
             after: Some(address),
@@ -728,6 +728,7 @@ pub(crate) fn view() -> View {
         marked: false,
         class: Some(OutcomeClass::Success),
         detail: Some(ViewDetail {
+            release_reason: None,
             outcome: Some(outcome()),
             checkpoint: Blob::default(),
             label: Some(Label::new("checkout").unwrap()),

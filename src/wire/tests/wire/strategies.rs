@@ -143,7 +143,7 @@ fn list() -> impl Strategy<Value = Ask> {
     let state = of(select(StateKind::ALL.to_vec()));
     (any::<u32>(), tenant(), of(operation()), state, of(address()), any::<u32>()).prop_map(
         |(shard, tenant, operation, state, after, limit)| {
-            Ask::List(ListAsk { shard, tenant, operation, state, after, limit })
+            Ask::List(ListAsk { shard, tenants: tenant.into(), operation, state, after, limit })
         },
     )
 }
@@ -202,6 +202,7 @@ fn refusal() -> impl Strategy<Value = Refusal> {
 fn view() -> impl Strategy<Value = View> {
     let detail = (of(outcome()), blob(100), of(label()), of(trace()), of(money())).prop_map(
         |(outcome, checkpoint, label, first_trace, value)| ViewDetail {
+            release_reason: None,
             outcome,
             checkpoint,
             label,

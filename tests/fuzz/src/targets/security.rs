@@ -114,7 +114,14 @@ pub(super) fn access(input: &[u8]) -> usize {
     let address = Address::new(&tenant, &operation, &Key::new("k").expect("valid"));
     let asks = [
         Ask::Get(GetAsk { address, fingerprint: None, wait_ms: 0, stale: false }),
-        Ask::List(ListAsk { shard: 0, tenant, operation: None, state: None, after: None, limit: 1 }),
+        Ask::List(ListAsk {
+            shard: 0,
+            tenants: tenant.into(),
+            operation: None,
+            state: None,
+            after: None,
+            limit: 1,
+        }),
     ];
     for ask in &asks {
         for name in table.clients.keys() {

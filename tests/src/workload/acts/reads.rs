@@ -29,7 +29,7 @@ impl Worker {
         let rng = &mut self.caller.rng;
         let mut ask = ListAsk {
             shard: key.address.shard(self.caller.shards),
-            tenant,
+            tenants: tenant.into(),
             operation: rng.chance(500).then_some(operation),
             state: if rng.chance(500) { rng.pick(&StateKind::ALL).copied() } else { None },
             after: None,

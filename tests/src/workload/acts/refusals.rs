@@ -40,7 +40,14 @@ impl Worker {
             _ => {
                 let Ok(tenant) = Tenant::new("another") else { return };
                 let (shard, after) = (key.address.shard(self.caller.shards), Some(key.address.clone()));
-                Ask::List(ListAsk { shard, tenant, operation: None, state: None, after, limit: 5 })
+                Ask::List(ListAsk {
+                    shard,
+                    tenants: tenant.into(),
+                    operation: None,
+                    state: None,
+                    after,
+                    limit: 5,
+                })
             }
         };
         self.caller.call(&asks::request(ask)).await;

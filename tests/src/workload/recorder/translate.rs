@@ -92,7 +92,7 @@ pub(super) fn call(asked: &Ask) -> to::Call {
         Ask::Import(ask) => to::Call::Import(Box::new(import(ask))),
         Ask::List(ask) | Ask::Export(ExportAsk { list: ask, .. }) => to::Call::List(Box::new(to::List {
             shard: ask.shard,
-            tenant: Name::from(ask.tenant.as_str()),
+            tenant: Name::from(ask.tenants.top().map_or("*", |top| top.as_str())),
             operation: ask.operation.as_ref().map(|operation| Name::from(operation.as_str())),
             state: ask.state.map(state),
             after: ask.after.as_ref().map(address_name),
@@ -211,13 +211,23 @@ fn view(it: &View) -> to::View {
         imported: it.imported,
         detail: it.detail.as_ref().map(|it| {
             Box::new(to::Detail {
-                outcome: it.outcome.as_ref().map(outcome),
+                outcome: it
+                    .outcome
+                    .clone()
+                    .or(it.release_reason.as_ref().map(as_error))
+                    .as_ref()
+                    .map(outcome),
                 checkpoint: some_payload(it.checkpoint.as_slice()),
                 label: it.label.as_ref().map(|label| Name::from(label.as_str())),
                 first_trace: it.first_trace.as_ref().map(|trace| Name::from(trace.as_str())),
             })
         }),
     }
+}
+
+/// The history has the reason of a release as the wire does.
+fn as_error(reason: &hapax_core::Reason) -> Outcome {
+    Outcome { class: OutcomeClass::Error, result: reason.as_str().into(), metadata: Default::default() }
 }
 
 pub(super) fn revisions(it: Revisions) -> to::Revisions {

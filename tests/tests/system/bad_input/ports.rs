@@ -63,7 +63,7 @@ async fn strangers_on_every_port_are_turned_away() -> Result<()> {
 fn get() -> hapax_core::Ask {
     hapax_core::Ask::List(hapax_core::request::ListAsk {
         shard: 0,
-        tenant: hapax_client::Tenant::new("acme").expect("it keeps the rules"),
+        tenants: hapax_client::Tenant::new("acme").expect("it keeps the rules").into(),
         operation: None,
         state: None,
         after: None,

@@ -90,7 +90,7 @@ impl Console {
             ..ListAsk::of_all_tenants(shard)
         };
         if let Some(tenant) = &range.tenant {
-            list.tenant = Tenant::new(tenant)?;
+            list.tenants = Tenant::new(tenant)?.into();
         }
 
         let is_home = |address: &Address| !ranges.copies.iter().any(|prefix| prefix.covers(address));
@@ -116,7 +116,7 @@ impl Console {
             .map(|it| it.1.address.clone());
         let mut list = ListAsk {
             shard: address.shard(self.session.shards()),
-            tenant: Tenant::new(address.tenant())?,
+            tenants: Tenant::new(address.tenant())?.into(),
             operation: Some(Operation::new(address.operation())?),
             state: Some(StateKind::InDoubt),
             after: before.filter(|it| it.pair_bytes() == address.pair_bytes()),

@@ -61,7 +61,7 @@ impl Answers {
     pub(super) async fn ask(globals: &Globals, screen: Screen) -> Result<Self, Error> {
         let session = Session::open(globals, screen).await?;
         let (client, config) = (session.client(), client_config(globals));
-        let table = client.whole_table();
+        let table = client.table();
         let addrs: BTreeSet<String> = table.nodes.iter().map(|node| node.client_addr.clone()).collect();
         let addrs = Vec::from_iter(addrs);
         let (statuses, own, surveys, state) = tokio::join!(

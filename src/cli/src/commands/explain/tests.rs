@@ -15,6 +15,7 @@ fn address() -> Address {
 
 fn view(state: StateKind, attempt: u32, label: &str) -> View {
     let detail = ViewDetail {
+        release_reason: None,
         outcome: None,
         checkpoint: Default::default(),
         label: Some(Label::new(label).unwrap()),

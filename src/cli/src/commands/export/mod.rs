@@ -116,7 +116,11 @@ impl ExportArgs {
     fn range(&self, globals: &Globals, shard: u32) -> ListAsk {
         let (operation, state) = (self.operation.clone(), self.state);
         let of_all = ListAsk { operation, state, limit: limits::LIST_ROWS, ..ListAsk::of_all_tenants(shard) };
-        if self.tenant.is_named() { ListAsk { tenant: globals.tenant.clone(), ..of_all } } else { of_all }
+        if self.tenant.is_named() {
+            ListAsk { tenants: globals.tenant.clone().into(), ..of_all }
+        } else {
+            of_all
+        }
     }
 
     fn lines(&self, rows: &[(Address, Portable)]) -> anyhow::Result<String> {

@@ -53,7 +53,7 @@ impl StatusArgs {
                 session.report(&Question::State)
             );
             let state = state.map_err(|error| format!("{error:#}"));
-            let found = Findings { reports, table: session.client().whole_table(), own, state };
+            let found = Findings { reports, table: session.client().table(), own, state };
             if screen.json {
                 screen.json(&json::as_json(&found))?;
             } else {

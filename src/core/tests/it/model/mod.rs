@@ -136,7 +136,7 @@ impl Model {
             Verb::ReleaseUnknown(release) => own::release_unknown(release, &question),
             Verb::Resolve(resolve) => own::resolve(resolve, &question),
             Verb::Forget(forget) => own::forget(forget, &question),
-            Verb::Import(_) | Verb::GiveUp(_) | Verb::ResolveSeen(_) => {
+            Verb::Import(_) | Verb::GiveUp(_) | Verb::ResolveSeen(_) | Verb::Protect(_) => {
                 panic!("the histories of this model have no such verb")
             }
         };

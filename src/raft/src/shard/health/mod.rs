@@ -25,7 +25,7 @@ use crate::transport::links::Links;
 use disk::{Disk, DiskWatch};
 use hapax_wire::ids::{NodeId, ReplicaId};
 use hapax_wire::map::Map;
-use hapax_wire::peer::{Health as Report, Load, PeerBody, Setting};
+use hapax_wire::peer::{Health as Report, Load, Setting};
 use load::LoadWatch;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;

@@ -134,7 +134,7 @@ impl QueuedCall {
     /// Whether it is a note or a command about routes, and not a client's call.
     #[must_use]
     pub fn is_of_cluster(&self) -> bool {
-        matches!(&self.work, Work::Command { command, .. } if matches!(command.verb, Verb::Region(_)) || protect::is_note(command))
+        self.command().is_some_and(|command| matches!(command.verb, Verb::Region(_) | Verb::Protect(_)))
     }
 
     /// Its command, unless it only reads.
@@ -158,8 +158,7 @@ impl QueuedCall {
         match &command.verb {
             // The map must be able to change on full disks: that is how a node with free space joins.
             Verb::Claim(_) if command.address.is_reserved() => Purpose::End,
-            Verb::Claim(_) | Verb::Import(_) => Purpose::Begin,
-            Verb::Renew(_) if protect::is_note(command) => Purpose::Begin,
+            Verb::Claim(_) | Verb::Import(_) | Verb::Protect(_) => Purpose::Begin,
             Verb::Renew(_)
             | Verb::Complete(_)
             | Verb::Release(_)

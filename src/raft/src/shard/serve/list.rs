@@ -117,14 +117,12 @@ fn rows<T>(
 
 /// The prefixes of the addresses that `ask` covers, in order.
 fn prefixes(ask: &ListAsk) -> Vec<Vec<u8>> {
-    if ask.is_of_all_tenants() {
-        return vec![Vec::new()];
-    }
+    let Some(tenant) = ask.tenants.top() else { return vec![Vec::new()] };
     let own = match &ask.operation {
-        Some(operation) => Address::operation_prefix(&ask.tenant, operation),
-        None => Address::tenant_prefix(&ask.tenant),
+        Some(operation) => Address::operation_prefix(tenant, operation),
+        None => Address::tenant_prefix(tenant),
     };
-    std::iter::once(own).chain(Address::prefixes_below(&ask.tenant)).collect()
+    std::iter::once(own).chain(Address::prefixes_below(tenant)).collect()
 }
 
 /// The witness of a page read at `at`.

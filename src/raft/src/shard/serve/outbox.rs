@@ -81,7 +81,8 @@ impl Outgoing {
             Some(Verb::ResolveSeen(it)) => (None, Some(it.resolve.token)),
             Some(Verb::Resolve(it)) => (None, Some(it.token)),
             Some(Verb::Forget(it)) => (None, Some(it.token)),
-            Some(Verb::Import(_) | Verb::GiveUp(_) | Verb::Region(_) | Verb::Split(_)) | None => (None, None),
+            Some(Verb::Import(_) | Verb::GiveUp(_) | Verb::Region(_) | Verb::Split(_) | Verb::Protect(_))
+            | None => (None, None),
         };
         let mut stopwatch = call.stopwatch;
         stopwatch.lap(Stage::Reply, now);

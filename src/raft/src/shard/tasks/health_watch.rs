@@ -11,7 +11,7 @@ use crate::transport::link_error::LinkError;
 use futures_util::future::{join, join_all};
 use hapax_host::stop::Stopping;
 use hapax_store::log::Purpose;
-use hapax_wire::ids::{NodeId, ReplicaId};
+use hapax_wire::ids::ReplicaId;
 use hapax_wire::peer::{HealthAsk, LoadAsk, PeerBody};
 use openraft::async_runtime::WatchReceiver;
 use std::collections::HashMap;

@@ -68,7 +68,7 @@ async fn list(line: &calls::Line<'_>, query: Query) -> Result<Page, Answer> {
         }
         let ask = Ask::List(ListAsk {
             shard: cursor.shard,
-            tenant: tenant.clone(),
+            tenants: tenant.clone().into(),
             operation: operation.clone(),
             state,
             after: cursor.after.clone(),

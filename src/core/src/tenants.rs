@@ -1,0 +1,50 @@
+//! The tenants that a listing or an export covers.
+
+use crate::address::Tenant;
+use bincode::de::{Decode, Decoder};
+use bincode::enc::{Encode, Encoder};
+use bincode::error::{DecodeError, EncodeError};
+
+/// [`Tenants::All`] is written as this tenant, which no record has and no client can write.
+const ALL: &str = ".cluster/all-tenants";
+
+/// The tenants of a range of records.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Tenants {
+    /// One tenant, and those below it.
+    Under(Tenant),
+    /// Every tenant. It needs a role for `*`.
+    All,
+}
+
+impl Tenants {
+    /// The one at the top, unless these are all.
+    #[must_use]
+    pub fn top(&self) -> Option<&Tenant> {
+        match self {
+            Self::Under(tenant) => Some(tenant),
+            Self::All => None,
+        }
+    }
+}
+
+impl From<Tenant> for Tenants {
+    fn from(tenant: Tenant) -> Self {
+        Self::Under(tenant)
+    }
+}
+
+impl Encode for Tenants {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        self.top().map_or(ALL, Tenant::as_str).encode(encoder)
+    }
+}
+
+impl<C> Decode<C> for Tenants {
+    fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        let tenant = Tenant::decode(decoder)?;
+        Ok(if tenant.as_str() == ALL { Self::All } else { Self::Under(tenant) })
+    }
+}
+
+bincode::impl_borrow_decode!(Tenants);
