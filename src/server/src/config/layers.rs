@@ -11,7 +11,8 @@ use super::schema::{
     ClusterSection, Config, HttpSection, LimitsSection, LogSection, NodeSection, PeerSection, StorageSection,
     TimingSection,
 };
-use super::units::{self, Quantity};
+use super::units;
+use crate::text::quantity::Quantity;
 use hapax_core::PolicyTable;
 use std::path::{Path, PathBuf};
 use toml::{Table, Value};

@@ -2,6 +2,7 @@
 
 pub(crate) mod currencies;
 pub mod printable;
+pub(crate) mod quantity;
 pub mod times;
 pub mod values;
 

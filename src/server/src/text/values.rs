@@ -1,32 +1,16 @@
 //! The text format of values on the command line and in the HTTP API.
 
+use super::quantity::Quantity;
 use hapax_core::{Fingerprint, Key, Money, Nonce, StateKind};
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
 use std::time::Duration;
 
-/// Units of a duration; the longer names first, so that `ms` is not parsed as `m`.
-const UNITS_MS: [(&str, u64); 5] =
-    [("ms", 1), ("s", 1000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
-
-/// Parses `30s`, `500ms`, `2m`, `1h`, `7d` or `1.5s`; `0` needs no unit.
+/// Parses `30s`, `500ms`, `2m`, `5 min`, `7d` or `1.5s`, as in a configuration file; but only `0` needs no unit.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    let wrong = || "not a duration: write 500ms, 30s, 2m, 1h or 7d".to_owned();
-    if text == "0" {
-        return Ok(Duration::ZERO);
-    }
-    let (number, unit_ms) =
-        UNITS_MS.iter().find_map(|(unit, ms)| Some((text.strip_suffix(unit)?, *ms))).ok_or_else(wrong)?;
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-    if whole.is_empty() || fraction.len() > 3 || !digits(whole) || !digits(fraction) || number.ends_with('.')
-    {
-        return Err(wrong());
-    }
-    let thousandths: u64 = format!("{fraction:0<3}").parse().map_err(|_| wrong())?;
-    let whole: u64 = whole.parse().map_err(|_| wrong())?;
-    let ms = whole.checked_mul(unit_ms).and_then(|ms| ms.checked_add(thousandths * unit_ms / 1000));
-    ms.map(Duration::from_millis).ok_or_else(wrong)
+    let has_unit = text == "0" || text.ends_with(char::is_alphabetic);
+    let ms = Quantity::Duration.parse(text).filter(|_| has_unit).and_then(|ms| u64::try_from(ms).ok());
+    ms.map(Duration::from_millis).ok_or_else(|| "not a duration: write 500ms, 30s, 2m, 1h or 7d".to_owned())
 }
 
 /// Parses `12.34EUR`, `500JPY` or `1.250KWD`: an amount and its ISO 4217 code.
@@ -186,9 +170,12 @@ mod tests {
         assert_eq!(ms("1.5h"), Ok(5_400_000));
         assert_eq!(ms("7d"), Ok(604_800_000));
         assert_eq!(ms("0"), Ok(0));
+        for printed in [980, 29_900, 300_000, 9_000_000, 604_800_000] {
+            assert_eq!(duration(&crate::text::times::span(printed)), Ok(Duration::from_millis(printed)));
+        }
         assert_eq!(ms("0s"), Ok(0));
         for wrong in
-            ["", "30", "s", "-1s", "1.s", ".5s", "1e3s", "30 s", "1.2345s", "99999999999999999999s", "é"]
+            ["", "30", "s", "-1s", "1.s", ".5s", "1e3s", "1M", "1.2345s", "99999999999999999999s", "é"]
         {
             assert!(duration(wrong).is_err(), "{wrong}");
         }
