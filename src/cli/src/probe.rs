@@ -2,21 +2,27 @@
 //!
 //! Contract: only the status 200 counts as yes.
 
+use bytes::Bytes;
 use hapax_client::{Client, ClientConfig};
 use hapax_tls::{Identity, Port, Tls};
 use hapax_wire::ClusterId;
+use http_body_util::{BodyExt as _, Empty, Limited};
+use hyper::client::conn::http1;
+use hyper::header::{CONNECTION, HOST};
+use hyper::{Request, StatusCode};
+use hyper_util::rt::TokioIo;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{DigitallySignedStruct, SignatureScheme};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 /// The maximum size of an answer.
-const ANSWER_BYTES_MAX: u64 = 16 * 1024;
+const ANSWER_BYTES_MAX: usize = 1 << 20;
 
 /// How long a port may take for each step of showing its cluster.
 const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(3);
@@ -64,7 +70,9 @@ pub(crate) async fn ask(address: &str, path: &str, transport: Transport<'_>) -> 
             }
         }
     };
-    judge(&asked.await.map_err(|error| No::Unanswered(error.to_string()))?)
+    let (status, body) =
+        asked.await.map_err(|error| No::Unanswered(format!("it does not answer in HTTP: {error:#}")))?;
+    judge(status, &body)
 }
 
 /// Whether a node of this cluster answers at a client address. It needs no certificate: with TLS, the node's names its cluster.
@@ -85,25 +93,29 @@ pub(crate) async fn is_node_of(address: &str, cluster: ClusterId) -> bool {
     Box::pin(Client::connect(config)).await.is_ok()
 }
 
-async fn get(mut stream: impl AsyncRead + AsyncWrite + Unpin, path: &str) -> io::Result<String> {
-    let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await?;
-    stream.flush().await?;
-    let mut answer = Vec::new();
-    stream.take(ANSWER_BYTES_MAX).read_to_end(&mut answer).await?;
-    Ok(String::from_utf8_lossy(&answer).into_owned())
+/// The status and the body of the answer.
+async fn get(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    path: &str,
+) -> anyhow::Result<(StatusCode, String)> {
+    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
+    let request = Request::get(path).header(HOST, "localhost").header(CONNECTION, "close");
+    let answer = async move {
+        let (head, body) = sender.send_request(request.body(Empty::<Bytes>::new())?).await?.into_parts();
+        let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await.map_err(anyhow::Error::from_boxed)?;
+        anyhow::Ok((head.status, String::from_utf8_lossy(&body.to_bytes()).into_owned()))
+    };
+    // What breaks the connection fails the answer too.
+    let (answer, _closed) = tokio::join!(answer, connection);
+    answer
 }
 
-fn judge(answer: &str) -> Result<(), No> {
-    let Some(status) = answer.strip_prefix("HTTP/1.1 ").and_then(|rest| rest.get(..3)) else {
-        return Err(No::Unanswered("it does not answer in HTTP".to_owned()));
-    };
-    // The first line says that it is not ready; the others contain the reasons, those for the whole node first.
-    let reason = answer.split_once("\r\n\r\n").and_then(|(_, body)| body.lines().nth(1));
+fn judge(status: StatusCode, body: &str) -> Result<(), No> {
     match status {
-        "200" => Ok(()),
-        "503" => Err(No::Answered(reason.map(str::to_owned))),
-        status => Err(No::Answered(Some(format!("it answers with the status {status}")))),
+        StatusCode::OK => Ok(()),
+        // The first line says that it is not ready; the others contain the reasons, those for the whole node first.
+        StatusCode::SERVICE_UNAVAILABLE => Err(No::Answered(body.lines().nth(1).map(str::to_owned))),
+        status => Err(No::Answered(Some(format!("it answers with the status {}", status.as_u16())))),
     }
 }
 
@@ -164,16 +176,28 @@ mod tests {
     #[test]
     fn a_node_is_ready_only_when_it_says_so() {
         let said = |why: &str| Err(No::Answered(Some(why.to_owned())));
-        assert_eq!(judge("HTTP/1.1 200 OK\r\n\r\nready\n"), Ok(()));
-        let refused = "HTTP/1.1 503 Service Unavailable\r\n\r\nnot ready\n";
-        assert_eq!(judge(refused), Err(No::Answered(None)));
-        assert_eq!(
-            judge(&format!("{refused}shard 3: no leader\nshard 4: none\n")),
-            said("shard 3: no leader")
-        );
-        assert_eq!(judge("HTTP/1.1 404 Not Found\r\n\r\na\nb"), said("it answers with the status 404"));
-        for other in ["", "\u{15}\u{3}\u{3}", "HTTP/1.1 2"] {
-            assert!(matches!(judge(other), Err(No::Unanswered(_))), "{other:?}");
+        assert_eq!(judge(StatusCode::OK, "ready\n"), Ok(()));
+        let refused = |body| judge(StatusCode::SERVICE_UNAVAILABLE, body);
+        assert_eq!(refused("not ready\n"), Err(No::Answered(None)));
+        assert_eq!(refused("not ready\nshard 3: no leader\nshard 4: none\n"), said("shard 3: no leader"));
+        assert_eq!(judge(StatusCode::NOT_FOUND, "a\nb"), said("it answers with the status 404"));
+    }
+
+    #[tokio::test]
+    async fn what_is_no_http_is_no_answer() {
+        use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+        for (sent, is_answer) in [
+            ("", false),
+            ("\u{15}\u{3}\u{3}", false),
+            ("HTTP/1.1 2", false),
+            ("HTTP/1.1 200 OK\r\n\r\nready", true),
+        ] {
+            let (own, mut other) = tokio::io::duplex(1024);
+            let answer = async move {
+                other.read_u8().await.unwrap();
+                other.write_all(sent.as_bytes()).await.unwrap();
+            };
+            assert_eq!(tokio::join!(get(own, "/readyz"), answer).0.is_ok(), is_answer, "{sent:?}");
         }
     }
 }

@@ -23,25 +23,7 @@ pub(crate) fn hmac_sha256(key: &[u8], bytes: &[u8]) -> [u8; 32] {
 /// RFC 4648 base32, lower case, without padding. Keys use it because none of its characters needs escaping anywhere and
 /// it survives a change of case.
 pub(crate) fn base32(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
-    let mut text = String::with_capacity(bytes.len().div_ceil(5) * 8);
-    let (mut pending_bits, mut bits) = (0_u32, 0_u32);
-    for byte in bytes {
-        pending_bits = (pending_bits << 8 | u32::from(*byte)) & 0xfff;
-        bits += 8;
-        while bits >= 5 {
-            bits -= 5;
-            text.push(digit(DIGITS, pending_bits >> bits));
-        }
-    }
-    if bits > 0 {
-        text.push(digit(DIGITS, pending_bits << (5 - bits)));
-    }
-    text
-}
-
-fn digit(digits: &[u8; 32], value: u32) -> char {
-    char::from(digits[(value & 31) as usize])
+    data_encoding::BASE32_NOPAD.encode(bytes).to_ascii_lowercase()
 }
 
 #[cfg(test)]

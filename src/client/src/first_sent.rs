@@ -11,7 +11,12 @@
 //! assert!(first_sent::parse("1645557742", now_ms).is_err());
 //! ```
 
+use chrono::DateTime;
+use hapax_core::regions::key_time;
 use hapax_core::{Invalid, LogTime};
+use std::time::UNIX_EPOCH;
+use uuid::fmt::Hyphenated;
+use uuid::{Uuid, Variant, Version};
 
 /// The protocol's name for the time.
 pub(crate) const FIELD: &str = "first_sent";
@@ -20,12 +25,6 @@ pub(crate) const FIELD: &str = "first_sent";
 const EARLIEST_MS: u64 = 1_000_000_000_000;
 /// How far the clock of a caller may be ahead. A later time would make a retry look like a new request.
 const AHEAD_MAX_MS: u64 = 60_000;
-
-const MONTHS: [&str; 12] =
-    ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-const WEEKDAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
-/// The digits of a ULID.
-const CROCKFORD: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
 /// Checks that a time is plausible.
 ///
@@ -59,7 +58,7 @@ pub fn parse(text: &str, now_ms: u64) -> Result<LogTime, Invalid> {
 /// [`Invalid`] names `key` if it is neither, or its time fails [`checked`].
 pub fn of_key(key: &[u8], now_ms: u64) -> Result<LogTime, Invalid> {
     let (key, invalid) = (unquoted(key), |why| Invalid::new("key", why));
-    let ms = uuid_v7(key).or_else(|| ulid(key));
+    let ms = uuid_v7(key).or_else(|| key_time(key).map(|time| time.0));
     let ms =
         ms.ok_or(invalid("must be a UUID of version 7 or a ULID, whose time says when it was first sent"))?;
     checked(LogTime(ms), now_ms)
@@ -82,21 +81,12 @@ fn unquoted(text: &[u8]) -> &[u8] {
     }
 }
 
-/// The first 48 bits (RFC 9562).
+/// With or without hyphens, but in no other form.
 fn uuid_v7(key: &[u8]) -> Option<u64> {
-    let has_hyphens = key.len() == 36 && [8, 13, 18, 23].into_iter().all(|at| key[at] == b'-');
-    let digits = key.iter().filter(|byte| !has_hyphens || **byte != b'-');
-    let digits: Vec<u32> = digits.map(|byte| char::from(*byte).to_digit(16)).collect::<Option<_>>()?;
-    let is_v7 = digits.len() == 32 && digits[12] == 7 && digits[16] >> 2 == 0b10;
-    is_v7.then(|| digits[..12].iter().fold(0, |ms, digit| ms << 4 | u64::from(*digit)))
-}
-
-/// The first ten digits, which hold 48 bits.
-fn ulid(key: &[u8]) -> Option<u64> {
-    let digit =
-        |byte: &u8| (0..).zip(CROCKFORD).find_map(|(n, it)| it.eq_ignore_ascii_case(byte).then_some(n));
-    let digits: Vec<u64> = key.iter().map(digit).collect::<Option<_>>()?;
-    (digits.len() == 26 && digits[0] < 8).then(|| digits[..10].iter().fold(0, |ms, digit| ms << 5 | digit))
+    let uuid = Uuid::try_parse_ascii(key).ok().filter(|_| key.len() <= Hyphenated::LENGTH)?;
+    let is_v7 = uuid.get_version() == Some(Version::SortRand) && uuid.get_variant() == Variant::RFC4122;
+    let (seconds, nanoseconds) = uuid.get_timestamp().filter(|_| is_v7)?.to_unix();
+    Some(seconds * 1000 + u64::from(nanoseconds / 1_000_000))
 }
 
 /// Decimal digits. Too many count as the largest number.
@@ -105,61 +95,18 @@ fn number(text: &str) -> Option<u64> {
     is_digits.then(|| text.parse().unwrap_or(u64::MAX))
 }
 
-/// Numbers with exactly these numbers of digits.
-fn numbers<const N: usize>(text: &str, separator: char, widths: [usize; N]) -> Option<[u64; N]> {
-    let (mut parts, mut numbers) = (text.split(separator), [0; N]);
-    for (slot, width) in numbers.iter_mut().zip(widths) {
-        *slot = number(parts.next().filter(|part| part.len() == width)?)?;
-    }
-    parts.next().is_none().then_some(numbers)
-}
-
-/// `2026-01-31T09:30:00.250+01:00`
+/// `2026-01-31T09:30:00.250+01:00`. A time before 1970 counts as 1970, which is too early as well.
 fn rfc_3339(text: &str) -> Option<u64> {
-    let (date, rest) = text.split_once(['T', 't', ' '])?;
-    let (time, zone) = rest.split_at(rest.find(['Z', 'z', '+', '-'])?);
-    let (time, fraction) = time.split_once('.').unwrap_or((time, "0"));
-    number(fraction)?;
-    let local = utc_ms(numbers(date, '-', [4, 2, 2])?, time)? + number(&format!("{fraction:0<3.3}"))?;
-    let offset_ms = |text| {
-        let [hours, minutes] = numbers(text, ':', [2, 2])?;
-        (hours < 24 && minutes < 60).then_some((hours * 60 + minutes) * 60_000)
-    };
-    match zone.split_at(1) {
-        ("Z" | "z", "") => Some(local),
-        ("+", offset) => Some(local.saturating_sub(offset_ms(offset)?)),
-        ("-", offset) => Some(local + offset_ms(offset)?),
-        _ => None,
-    }
+    let time = DateTime::parse_from_rfc3339(text).ok()?;
+    // A leap second counts as the one before: an earlier time is the safer one.
+    let ms = time.timestamp() * 1000 + i64::from(time.timestamp_subsec_millis() % 1000);
+    Some(u64::try_from(ms).unwrap_or(0))
 }
 
 /// `Sat, 31 Jan 2026 09:30:00 GMT` (RFC 9110)
 fn http_date(text: &str) -> Option<u64> {
-    let (_, rest) = text.split_once(", ").filter(|(weekday, _)| WEEKDAYS.contains(weekday))?;
-    let [day, month, year, time, "GMT"] = rest.split(' ').collect::<Vec<_>>()[..] else { return None };
-    let ([year], [day]) = (numbers(year, ' ', [4])?, numbers(day, ' ', [2])?);
-    let (month, _) = (1..).zip(MONTHS).find(|(_, name)| *name == month)?;
-    utc_ms([year, month, day], time)
-}
-
-/// A date with `HH:MM:SS`. A year before 1970 counts as 1970, which is too early as well.
-fn utc_ms([year, month, day]: [u64; 3], time: &str) -> Option<u64> {
-    let [hour, minute, second] = numbers(time, ':', [2, 2, 2])?;
-    let is_leap =
-        |year: u64| year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
-    let days_in = |month| match month {
-        2 => 28 + u64::from(is_leap(year)),
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    };
-    let is_date = (1..=12).contains(&month) && (1..=days_in(month)).contains(&day);
-    if !is_date || hour > 23 || minute > 59 || second > 60 {
-        return None;
-    }
-    let before_year: u64 = (1970..year).map(|year| 365 + u64::from(is_leap(year))).sum();
-    let days = before_year + (1..month).map(days_in).sum::<u64>() + day - 1;
-    // A leap second counts as the one before: an earlier time is the safer one.
-    Some((((days * 24 + hour) * 60 + minute) * 60 + second.min(59)) * 1000)
+    let since_1970 = httpdate::parse_http_date(text).ok()?.duration_since(UNIX_EPOCH).ok()?;
+    u64::try_from(since_1970.as_millis()).ok()
 }
 
 #[cfg(test)]
@@ -207,6 +154,7 @@ mod tests {
             "2022-13-01T00:00:00Z",
             "2022-02-00T00:00:00Z",
             "Tue, 22 Feb 2022 19:22:22 CET",
+            "Wed, 22 Feb 2022 19:22:22 GMT",
         ];
         let early = ["0", "1645557742", "0001-01-01T00:00:00Z", "1970-01-01T00:00:00+01:00"];
         let late = ["1800000060001", "1645557742000000", "99999999999999999999999", "9999-12-31T23:59:59Z"];
@@ -235,6 +183,7 @@ mod tests {
             "017f22e2-79b0-4000-8000-000000000001",
             "017f22e2-79b0-7000-c000-000000000001",
             "017f22e279-b0-7000-8000-000000000001",
+            "{017f22e2-79b0-7000-8000-000000000001}",
             "o:017f22e2-79b0-7000-8000-000000000001",
             "00000000-0001-7000-8000-000000000001",
             "ffffffff-ffff-7000-8000-000000000001",

@@ -39,11 +39,7 @@ impl Fingerprint {
 
 impl std::fmt::Debug for Fingerprint {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}:", self.algorithm)?;
-        for byte in &self.digest[..4] {
-            write!(f, "{byte:02x}")?;
-        }
-        Ok(())
+        write!(f, "{}:{}", self.algorithm, hex::encode(&self.digest[..4]))
     }
 }
 

@@ -92,10 +92,11 @@ const ARROWS: [(&str, &str, &[&str]); 16] = [
 ];
 
 /// Crates that the core may know: bytes, errors, hashes with a fixed key.
-const CORE_KNOWS: [&str; 10] = [
+const CORE_KNOWS: [&str; 11] = [
     "bincode",
     "bytes",
     "foldhash",
+    "hex",
     "indexmap",
     "serde",
     "sha2",

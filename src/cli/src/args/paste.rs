@@ -1,14 +1,13 @@
 //! Output to be pasted back: keys and whole commands, quoted for a shell and this program.
 
 use super::Globals;
-use hapax_server::text::values::show_hex;
 
 /// A key as it can be typed, quoted if needed. A key that cannot be typed, or that would be mistaken for an option, is
 /// written in hex with its option.
 pub(crate) fn key(key: &[u8]) -> String {
     match std::str::from_utf8(key) {
         Ok(text) if is_printable(text) && !text.starts_with('-') => word(text),
-        _ => format!("--key-hex {}", show_hex(key)),
+        _ => format!("--key-hex {}", hex::encode(key)),
     }
 }
 

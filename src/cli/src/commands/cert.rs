@@ -266,6 +266,6 @@ fn show(dir: &std::path::Path) -> anyhow::Result<String> {
         found.identity,
         utc(found.expires_s * 1000),
         utc(found.ca_expires_s * 1000),
-        hapax_server::text::values::show_hex(&found.digest)
+        hex::encode(found.digest)
     ))
 }

@@ -15,7 +15,7 @@ use hapax_client::ErrorCode;
 use hapax_core::{Key, Operation};
 use hapax_server::telemetry::report::{AnswerLine, Missing, Question, WatchFilter, Watched};
 use hapax_server::telemetry::watch::replies;
-use hapax_server::text::values::{self, show_hex};
+use hapax_server::text::values::{self};
 use std::time::Duration;
 
 /// The time between two questions for new answers.
@@ -104,7 +104,7 @@ impl WatchArgs {
         WatchFilter {
             tenant: (!self.all).then(|| globals.tenant.as_str().to_owned()),
             operation: self.operation.as_ref().map(|operation| operation.as_str().to_owned()),
-            key_hex: self.key().map(|key| show_hex(key.as_bytes())),
+            key_hex: self.key().map(|key| hex::encode(key.as_bytes())),
             reply: self.reply.clone(),
         }
     }

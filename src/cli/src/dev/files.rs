@@ -209,7 +209,7 @@ fn draw_cluster_id() -> anyhow::Result<String> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes)
         .map_err(|error| anyhow::anyhow!("no randomness for a cluster id: {error}"))?;
-    Ok(hapax_server::text::values::show_hex(&bytes))
+    Ok(hex::encode(bytes))
 }
 
 #[cfg(test)]

@@ -111,8 +111,8 @@ pub(crate) fn line(address: &Address, record: &Portable) -> String {
     if let PortableRequest::Known(Forms { fingerprint: Fingerprint { algorithm, digest }, exact }) =
         record.request
     {
-        let exact = exact.map(|it| values::show_hex(&it));
-        line.fingerprint = Some(Print { algorithm, digest: values::show_hex(&digest), exact });
+        let exact = exact.map(|it| hex::encode(it));
+        line.fingerprint = Some(Print { algorithm, digest: hex::encode(digest), exact });
     }
     let ms = |time: Option<LogTime>| time.map(|it| it.0);
     match &record.state {
@@ -125,8 +125,7 @@ pub(crate) fn line(address: &Address, record: &Portable) -> String {
             match &outcome.result {
                 Payload::Kept(bytes) => (line.result, line.result_encoding) = encoded(bytes.as_slice()),
                 Payload::Omitted(it) => {
-                    line.result_omitted =
-                        Some(Digest { length: it.length, sha256: values::show_hex(&it.digest) });
+                    line.result_omitted = Some(Digest { length: it.length, sha256: hex::encode(it.digest) });
                 }
             }
         }

@@ -7,7 +7,6 @@ use anyhow::{Context as _, ensure};
 use hapax_core::access::is_client_name;
 use hapax_server::config::read_text;
 use hapax_server::text::sha256;
-use hapax_server::text::values::show_hex;
 use hapax_tls::{CERTIFICATE_FILE, RegionAuthorities, authorities_in};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -39,8 +38,10 @@ pub(crate) fn trust(region: &str, authority: &Path, dirs: &[PathBuf], only: bool
         replace_text(&dir.join(&name), &text)?;
         writeln!(said, "{} trusts:", dir.join(&name).display())?;
         for (certificate, cluster) in authorities_in(text.as_bytes())? {
-            let of = cluster
-                .map_or_else(|| "a foreign authority".to_owned(), |id| format!("cluster {}", show_hex(&id)));
+            let of = cluster.map_or_else(
+                || "a foreign authority".to_owned(),
+                |id| format!("cluster {}", hex::encode(id)),
+            );
             writeln!(said, "  {of}, sha256 {}", sha256(&certificate))?;
         }
     }

@@ -8,7 +8,7 @@ use hapax_core::view::{Row, View};
 use hapax_core::{Answer, LogTime, Payload, Reply, StateKind};
 use hapax_server::text::printable;
 use hapax_server::text::times::{span, utc};
-use hapax_server::text::values::{show_hex, show_money};
+use hapax_server::text::values::show_money;
 
 /// An answer: one sentence, its details, and the unmodified result.
 pub(crate) fn answer(answer: &Answer) -> Vec<u8> {
@@ -254,7 +254,7 @@ fn view(page: &mut Page, it: &View) {
     if let Some(outcome) = it.outcome() {
         if detail.resolution.as_ref().is_some_and(|resolution| resolution.token == it.token) {
             // Needed to correct a wrong outcome: `resolve --replaces`.
-            page.row("digest", show_hex(&outcome.digest()));
+            page.row("digest", hex::encode(outcome.digest()));
         }
         metadata(page, &outcome.metadata);
         result(page, &outcome.result);
@@ -265,7 +265,10 @@ fn result(page: &mut Page, it: &Payload) {
     match it {
         Payload::Kept(bytes) => page.body(bytes.as_slice()),
         Payload::Omitted(it) => {
-            page.row("result", format!("not stored: {} bytes, SHA-256 {}", it.length, show_hex(&it.digest)));
+            page.row(
+                "result",
+                format!("not stored: {} bytes, SHA-256 {}", it.length, hex::encode(it.digest)),
+            );
         }
     }
 }

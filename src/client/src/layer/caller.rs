@@ -11,7 +11,6 @@ use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use http::request::Parts;
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 /// The value of the header `name`, as `tenant/VALUE`; a value other than 1 to 63 of `a-z 0-9 . _ -` as `tenant/HASH`.
 /// For services behind an authenticating proxy that sets this header and removes it from external requests.
@@ -84,12 +83,7 @@ pub fn with_headers(
 }
 
 fn hashed(tenant: &str, value: &[u8]) -> Result<Tenant, Invalid> {
-    let mut path = format!("{tenant}/");
-    for byte in sha256(value) {
-        // Writing to a string does not fail.
-        let _written = write!(path, "{byte:02x}");
-    }
-    Tenant::new(path)
+    Tenant::new(format!("{tenant}/{}", hex::encode(sha256(value))))
 }
 
 /// The same caller for all requests: any of them may see the response to a key that another one used.

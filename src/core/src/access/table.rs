@@ -133,13 +133,5 @@ impl ClientTable {
 
 fn digest_of(text: &str, field: impl Fn() -> String) -> Result<[u8; 32], AccessError> {
     let wrong = || AccessError { field: field(), why: "is not a SHA-256 of 64 hex digits" };
-    if text.len() != 64 || !text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        return Err(wrong());
-    }
-    let mut digest = [0; 32];
-    for (byte, pair) in digest.iter_mut().zip(text.as_bytes().chunks_exact(2)) {
-        let pair = std::str::from_utf8(pair).map_err(|_| wrong())?;
-        *byte = u8::from_str_radix(pair, 16).map_err(|_| wrong())?;
-    }
-    Ok(digest)
+    hex::FromHex::from_hex(text).map_err(|_| wrong())
 }

@@ -5,7 +5,6 @@
 //! removing or moving a line therefore requires changing all later ones, and the last head is known elsewhere: it is
 //! written to the process log.
 
-use crate::text::values::show_hex;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
@@ -41,7 +40,7 @@ pub(crate) fn add(before: &str, line: &mut String) -> String {
 }
 
 fn link(before: &str, line: &str) -> String {
-    show_hex(&Sha256::new().chain_update(before).chain_update(line).finalize())
+    hex::encode(Sha256::new().chain_update(before).chain_update(line).finalize())
 }
 
 /// The part of a line that the check needs.

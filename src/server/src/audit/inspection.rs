@@ -2,7 +2,6 @@
 
 use super::Audit;
 use super::line_format::{Entry, Event};
-use crate::text::values::show_hex;
 use hapax_core::{Key, Operation, Refusal, Tenant};
 use hapax_raft::base::call::Caller;
 
@@ -19,13 +18,13 @@ impl Audit {
         let text = key.and_then(|key| str::from_utf8(key).ok());
         let fields = [
             ("client", Some(caller.principal().as_str().to_owned()).filter(|name| !name.is_empty())),
-            ("certificate", origin.certificate.as_ref().map(|digest| show_hex(digest))),
+            ("certificate", origin.certificate.as_ref().map(|digest| hex::encode(digest))),
             ("from", origin.from.map(|from| from.to_string())),
             ("verb", Some(verb.to_owned())),
             ("tenant", Some(tenant.as_ref().map_or("*", Tenant::as_str).to_owned())),
             ("operation", operation.map(|operation| operation.as_str().to_owned())),
             ("key", text.map(str::to_owned)),
-            ("key_hex", key.filter(|_| text.is_none()).map(show_hex)),
+            ("key_hex", key.filter(|_| text.is_none()).map(hex::encode)),
         ];
         let mut entry = Entry::new(Event::Asked);
         entry.digests = fields.into_iter().filter_map(|(name, it)| Some((name.to_owned(), it?))).collect();

@@ -1,7 +1,6 @@
 //! One line of the audit log.
 
 use crate::text::sha256;
-use crate::text::values::show_hex;
 use hapax_core::command::ForgetMode;
 use hapax_core::request::{ExportAsk, ImportAsk};
 use hapax_core::{Ask, Outcome, Payload, Principal, Reason, Refusal, Reply, Token};
@@ -133,7 +132,7 @@ impl Entry {
     fn asked_by(principal: &Principal, origin: &Origin) -> Self {
         Self {
             client: principal.as_str().to_owned(),
-            certificate: origin.certificate.as_ref().map(|digest| show_hex(digest)),
+            certificate: origin.certificate.as_ref().map(|digest| hex::encode(digest)),
             from: origin.from.map(|from| from.to_string()),
             ..Self::new(Event::Asked)
         }
@@ -220,7 +219,7 @@ impl Entry {
     pub(super) fn denied(denied: &Denied<'_>) -> Self {
         let entry = Self {
             client: denied.client.to_owned(),
-            certificate: denied.certificate.as_ref().map(|digest| show_hex(digest)),
+            certificate: denied.certificate.as_ref().map(|digest| hex::encode(digest)),
             from: denied.from.map(|from| from.to_string()),
             port: denied.port.map(Port::name),
             reply: Some(denied.refusal.code.name()),
@@ -237,7 +236,7 @@ impl Entry {
             self.operation = Some(address.operation().to_owned());
             match std::str::from_utf8(address.key()) {
                 Ok(key) => self.key = Some(key.to_owned()),
-                Err(_) => self.key_hex = Some(show_hex(address.key())),
+                Err(_) => self.key_hex = Some(hex::encode(address.key())),
             }
         }
         let text = |reason: &Reason| Some(reason.as_str().to_owned()).filter(|reason| !reason.is_empty());
@@ -280,6 +279,6 @@ impl Entry {
 fn result(outcome: &Outcome) -> String {
     match &outcome.result {
         Payload::Kept(bytes) => sha256(bytes.as_slice()),
-        Payload::Omitted(omitted) => show_hex(&omitted.digest),
+        Payload::Omitted(omitted) => hex::encode(omitted.digest),
     }
 }

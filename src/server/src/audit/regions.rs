@@ -2,7 +2,6 @@
 
 use super::Audit;
 use super::line_format::{Entry, Event};
-use crate::text::values::show_hex;
 use hapax_core::Refusal;
 use hapax_core::regions::Prefix;
 use hapax_raft::base::call::Caller;
@@ -18,7 +17,7 @@ impl Audit {
         let origin = caller.origin();
         let fields = [
             ("client", Some(caller.principal().as_str().to_owned()).filter(|name| !name.is_empty())),
-            ("certificate", origin.certificate.as_ref().map(|digest| show_hex(digest))),
+            ("certificate", origin.certificate.as_ref().map(|digest| hex::encode(digest))),
             ("from", origin.from.map(|from| from.to_string())),
             ("verb", Some(verb)),
         ];

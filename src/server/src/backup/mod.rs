@@ -12,7 +12,6 @@ pub mod routes;
 pub mod series;
 
 use crate::text::sha256;
-use crate::text::values::show_hex;
 use anyhow::{Context as _, bail, ensure};
 use hapax_core::WallTime;
 use hapax_core::split::Slice;
@@ -201,7 +200,7 @@ impl Backup {
             index,
             log_time_ms: meta.time.0,
             epoch: meta.epoch,
-            sha256: show_hex(&hash.finalize()),
+            sha256: hex::encode(hash.finalize()),
         })
     }
 

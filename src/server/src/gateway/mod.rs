@@ -183,5 +183,5 @@ async fn watch_cluster(health: Arc<GatewayHealth>) {
 
 /// The first 16 digits of a key's SHA-256: enough to identify it without revealing it.
 fn hash(key: &[u8]) -> String {
-    crate::text::values::show_hex(&fingerprint::bytes(key).digest[..8])
+    hex::encode(&fingerprint::bytes(key).digest[..8])
 }

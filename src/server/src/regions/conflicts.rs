@@ -1,7 +1,6 @@
 //! Conflicts as operators see them.
 
 use crate::telemetry::report::{ConflictPage, ConflictRow, RunRow};
-use crate::text::values::show_hex;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hapax_cluster::node::Node;
@@ -35,7 +34,7 @@ pub(super) fn page(node: &Node, found: Vec<Conflict>, has_more: bool, shown: Opt
             tenant: address.tenant().to_owned(),
             operation: address.operation().to_owned(),
             key: str::from_utf8(address.key()).ok().map(str::to_owned),
-            key_hex: show_hex(address.key()),
+            key_hex: hex::encode(address.key()),
             others: others.losers.iter().map(&mut run).collect(),
             kept: run(&kept),
             unlisted: others.unlisted,

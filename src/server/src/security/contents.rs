@@ -2,7 +2,6 @@
 
 use crate::config::read_text;
 use crate::text::sha256;
-use crate::text::values::show_hex;
 use anyhow::Context as _;
 use hapax_core::{Access, AccessTable};
 use hapax_tls::{Directory, Files, RegionAuthorities, Tls};
@@ -53,7 +52,7 @@ impl Contents {
             anyhow::ensure!(
                 authorities.iter().any(|(_, named)| named.is_none_or(|named| named == *cluster)),
                 "{file} is the authority of another cluster than {}: copy ca.crt of that region there",
-                show_hex(cluster)
+                hex::encode(cluster)
             );
         }
         Ok(())
@@ -74,7 +73,7 @@ impl Contents {
         let own = [
             ("access_sha256", sha256(self.access.as_bytes())),
             ("ca_sha256", sha256(&self.files.ca)),
-            ("certificate", show_hex(&tls.credentials().digest)),
+            ("certificate", hex::encode(tls.credentials().digest)),
         ];
         own.into_iter().chain(regions).collect()
     }

@@ -7,10 +7,9 @@ pub mod times;
 pub mod values;
 
 use sha2::{Digest as _, Sha256};
-use values::show_hex;
 
 /// The SHA-256 of the bytes, as hex digits.
 #[must_use]
 pub fn sha256(bytes: &[u8]) -> String {
-    show_hex(&Sha256::digest(bytes))
+    hex::encode(Sha256::digest(bytes))
 }

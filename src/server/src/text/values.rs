@@ -84,9 +84,7 @@ pub fn field(text: &str) -> Result<(String, String), String> {
 
 /// Parses a key in hex digits.
 pub fn key_hex(text: &str) -> Result<Key, String> {
-    let pairs = text.as_bytes().chunks(2);
-    let bytes: Option<Vec<u8>> = pairs.map(|pair| byte(pair.try_into().ok()?)).collect();
-    Key::new(bytes.ok_or("not pairs of hex digits")?).map_err(|invalid| invalid.to_string())
+    Key::new(hex::decode(text).map_err(|_| "not pairs of hex digits")?).map_err(|invalid| invalid.to_string())
 }
 
 /// A revision: decimal digits, up to 2^63-1.
@@ -130,11 +128,6 @@ pub fn cluster(text: &str) -> Result<Vec<String>, String> {
     if nodes.is_empty() { Err("names no node".to_owned()) } else { Ok(nodes) }
 }
 
-/// Formats bytes as hex digits.
-pub fn show_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// Parses the digest of an outcome, as shown by `hapax get`.
 pub fn digest(text: &str) -> Result<[u8; 16], String> {
     hex(text).ok_or_else(|| "not 32 hex digits".to_owned())
@@ -142,19 +135,8 @@ pub fn digest(text: &str) -> Result<[u8; 16], String> {
 
 /// Parses exactly two hex digits for each byte.
 pub(crate) fn hex<const BYTES: usize>(text: &str) -> Option<[u8; BYTES]> {
-    if text.len() != BYTES * 2 || !text.is_ascii() {
-        return None;
-    }
     let mut bytes = [0; BYTES];
-    for (at, pair) in bytes.iter_mut().zip(text.as_bytes().chunks(2)) {
-        *at = byte([pair[0], pair[1]])?;
-    }
-    Some(bytes)
-}
-
-fn byte(digits: [u8; 2]) -> Option<u8> {
-    let [high, low] = digits.map(|digit| char::from(digit).to_digit(16));
-    u8::try_from(high? * 16 + low?).ok()
+    hex::decode_to_slice(text, &mut bytes).ok().map(|()| bytes)
 }
 
 #[cfg(test)]

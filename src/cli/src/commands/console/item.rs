@@ -4,7 +4,6 @@ use crate::commands::region::conflicts::may_be_only_run;
 use hapax_core::{Address, Money, StateKind, Token, View};
 use hapax_server::telemetry::inspect::region_address;
 use hapax_server::telemetry::report::{Amount, ConflictRow, Pair, RunRow};
-use hapax_server::text::values::show_hex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -109,7 +108,7 @@ impl Item {
             "tenant": self.address.tenant(),
             "operation": self.address.operation(),
             "key": str::from_utf8(self.address.key()).ok(),
-            "key_hex": show_hex(self.address.key()),
+            "key_hex": hex::encode(self.address.key()),
             "kind": self.kind,
             "token": self.token.to_string(),
             "version": self.version(),

@@ -24,7 +24,6 @@ use crate::render::Screen;
 use crate::session::Session;
 use clap::Args;
 use futures_util::{StreamExt as _, stream};
-use hapax_server::text::values::show_hex;
 use inbox::Inbox;
 use port::Port;
 use serde_json::json;
@@ -64,7 +63,7 @@ impl ConsoleArgs {
     /// Serves until the user stops it.
     pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
         let session = Session::open(globals, screen).await?;
-        let port = Port::open(self.port, show_hex(session.nonce()?.as_bytes())).await?;
+        let port = Port::open(self.port, hex::encode(session.nonce()?.as_bytes())).await?;
         let link = port.link();
         screen.show(&json!({ "link": link }), &format!("{link}\n"))?;
         screen.err("open this link in a browser, and keep it to yourself: it acts in your name until you press Ctrl-C\n")?;

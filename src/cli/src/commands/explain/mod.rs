@@ -14,7 +14,6 @@ use clap::Args;
 use hapax_core::request::{Ask, GetAsk};
 use hapax_core::{Answer, Reply};
 use hapax_server::telemetry::report::{Explanation, Pair, Question};
-use hapax_server::text::values::show_hex;
 use serde_json::json;
 
 /// Show what a key answered, to whom and when
@@ -36,7 +35,7 @@ impl ExplainArgs {
     pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
         let session = Session::open(globals, screen).await?;
         let address = self.target.address(globals);
-        let question = Question::Explain { pair: Pair::of(&address), key_hex: show_hex(address.key()) };
+        let question = Question::Explain { pair: Pair::of(&address), key_hex: hex::encode(address.key()) };
         let get = Ask::Get(GetAsk { address: address.clone(), fingerprint: None, wait_ms: 0, stale: false });
         let record = async { Ok(session.call(get).await.map_err(|error| error.to_string())) };
         let (record, explanation) =

@@ -16,7 +16,7 @@ use clap::Args;
 use hapax_core::regions::Prefix;
 use hapax_core::{Tenant, Token};
 use hapax_server::telemetry::report::{ConflictPage, ConflictRow, Pair, Question, RegionQuestion, RunRow};
-use hapax_server::text::values::{key_hex, show_hex};
+use hapax_server::text::values::key_hex;
 use serde_json::json;
 
 pub(super) const NO_SUCH_RUN: &str =
@@ -41,7 +41,7 @@ impl RunArgs {
         let (tenant, operation) = (self.listed_tenant.as_str(), self.target.operation.as_str());
         (
             Pair { tenant: tenant.to_owned(), operation: operation.to_owned() },
-            show_hex(self.target.key().as_bytes()),
+            hex::encode(self.target.key().as_bytes()),
         )
     }
 

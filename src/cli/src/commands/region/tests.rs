@@ -27,7 +27,7 @@ fn failed_over(error: &str) -> RegionStatus {
 fn conflict(tenant: &str, key: &[u8]) -> ConflictRow {
     let run = |region, token| json!({"region": region, "token": token, "state": "completed", "outcome": "success", "is_verdict": false, "since_ms": NOW_MS});
     serde_json::from_value(json!({
-        "tenant": tenant, "operation": "pay", "key_hex": values::show_hex(key), "kept": run("eu", "9000"),
+        "tenant": tenant, "operation": "pay", "key_hex": hex::encode(key), "kept": run("eu", "9000"),
         "others": [run("us", "8113")], "unlisted": 2,
     }))
     .unwrap()

@@ -253,7 +253,7 @@ impl RunArgs {
             self.command.iter().flat_map(|word| [word.as_bytes(), b"\0"].concat()).collect();
         if let Some(digest) = input {
             request.extend_from_slice(b"\0stdin:");
-            request.extend(hapax_server::text::values::show_hex(&digest).bytes());
+            request.extend(hex::encode(digest).bytes());
         }
         request
     }

@@ -79,6 +79,6 @@ fn replica(node: &str, shard: &ShardStatus) -> Value {
         "time_ms": shard.time.0,
         "records": shard.records,
         "in_doubt": shard.in_doubt,
-        "digest": hapax_server::text::values::show_hex(&shard.digest),
+        "digest": hex::encode(shard.digest),
     })
 }

@@ -113,10 +113,10 @@ impl<'a> Value<'a> {
                  takes it as it is",
                 self.column.name
             )))),
-            Spelling::Unstated => Ok(text.strip_prefix("\\x").and_then(hex)),
+            Spelling::Unstated => Ok(text.strip_prefix("\\x").and_then(|digits| hex::decode(digits).ok())),
             Spelling::Hex => {
                 let digits = text.strip_prefix("\\x").or_else(|| text.strip_prefix("0x")).unwrap_or(text);
-                hex(digits).map(Some).ok_or_else(|| self.blame(bad("is not pairs of hex digits")))
+                hex::decode(digits).ok().map(Some).ok_or_else(|| self.blame(bad("is not pairs of hex digits")))
             }
             Spelling::Base64 => {
                 let digits = text.trim_end_matches('=').replace(['\r', '\n'], "");
@@ -203,7 +203,7 @@ fn damage(text: &str) -> Option<&'static str> {
         "is an id as mongoexport writes it in CSV: export JSON, and give --unwrap"
     } else if NO_VALUES.contains(&text) {
         "may mean no value: --null says so"
-    } else if text.strip_prefix("\\x").and_then(hex).is_some() {
+    } else if text.strip_prefix("\\x").and_then(|digits| hex::decode(digits).ok()).is_some() {
         "may be bytes in hex digits: --hex COLUMN decodes them"
     } else if text.chars().any(|c| is_special(c) || c == char::REPLACEMENT_CHARACTER) {
         "has a character that cannot be seen, or that was lost in a conversion"
@@ -238,13 +238,4 @@ fn is_grouped(text: &str) -> bool {
     let mut groups = text.split([',', '\'', '\u{a0}', '\u{202f}']);
     let first = groups.next().unwrap_or_default();
     is_digits(first) && first.len() < text.len().min(4) && groups.all(|it| it.len() == 3 && is_digits(it))
-}
-
-fn hex(digits: &str) -> Option<Vec<u8>> {
-    let digit = |byte: &u8| char::from(*byte).to_digit(16);
-    digits
-        .as_bytes()
-        .chunks(2)
-        .map(|pair| u8::try_from(digit(&pair[0])? * 16 + digit(pair.get(1)?)?).ok())
-        .collect()
 }

@@ -321,9 +321,8 @@ impl Direct {
             }
             RequestForm::Bytes => fingerprint::bytes(&value.bytes()?).into(),
             RequestForm::Fingerprint => {
-                let text = value
-                    .decoded()?
-                    .map_or_else(|| value.text().trim().to_owned(), |it| values::show_hex(&it));
+                let text =
+                    value.decoded()?.map_or_else(|| value.text().trim().to_owned(), |it| hex::encode(it));
                 values::fingerprint(&text)
                     .map_err(|why| value.blame(bad(format!("is no fingerprint: {why}"))))?
                     .into()

@@ -157,7 +157,7 @@ fn a_request_has_the_fingerprint_of_a_claim() {
         "id;r\n1;{\"a\": 1.0, \"b\": 9007199254740993}",
         r#"{"id":1,"r":{"a":1,"b":9007199254740993}}"#,
         r#"{"id":1,"r":"{\"a\":1,\"b\":9007199254740993}"}"#,
-        &format!("id,r\n1,\\x{}", values::show_hex(text)),
+        &format!("id,r\n1,\\x{}", hex::encode(text)),
     ] {
         assert_eq!(record("--request r", file).request, known(Print::json(text).unwrap()), "{file}");
         let fields = Print::json_fields(text, &[("n", "/a")]).unwrap();
@@ -167,7 +167,7 @@ fn a_request_has_the_fingerprint_of_a_claim() {
     let of_bytes = fingerprint::bytes(b"a=1");
     assert_eq!(record("--body r", "id,r\n1,a=1").request, known(of_bytes.into()));
     for prefix in ["", "sha256:", "\\x"] {
-        let file = format!("id,r\n1,{prefix}{}", values::show_hex(&of_bytes.digest));
+        let file = format!("id,r\n1,{prefix}{}", hex::encode(of_bytes.digest));
         assert_eq!(record("--fingerprint r", &file).request, known(of_bytes.into()));
     }
     assert_eq!(record("--request r", "id,r\n1,").request, PortableRequest::Unknown);

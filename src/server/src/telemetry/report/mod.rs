@@ -67,7 +67,7 @@ impl ShownKey {
     #[must_use]
     pub fn new(key: &[u8], hash: u64) -> Self {
         let text = str::from_utf8(key).ok().map(str::to_owned);
-        let hex = text.is_none().then(|| crate::text::values::show_hex(key));
+        let hex = text.is_none().then(|| hex::encode(key));
         Self { text, hex, hash: format!("{hash:016x}") }
     }
 

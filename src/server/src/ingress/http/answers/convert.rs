@@ -6,7 +6,7 @@ use super::{
     Superseded, Witness, Witnessed,
 };
 use crate::ingress::http::encoding;
-use crate::text::values::{show_hex, show_money};
+use crate::text::values::show_money;
 use hapax_core::outcome::{self, Payload};
 use hapax_core::view::{self, View, ViewDetail};
 use hapax_core::{Answer, ErrorCode, LogTime, Refusal, Reply, reply};
@@ -146,7 +146,7 @@ impl Kept {
             .unzip();
         let result_omitted = match result {
             Payload::Kept(_) => None,
-            Payload::Omitted(it) => Some(Omitted { length: it.length, sha256: show_hex(&it.digest) }),
+            Payload::Omitted(it) => Some(Omitted { length: it.length, sha256: hex::encode(it.digest) }),
         };
         let metadata = Metadata {
             content_type: metadata.content_type.clone(),
@@ -186,7 +186,7 @@ impl Detail {
             checkpoint.map(|bytes| encoding::text(bytes.as_slice())).unzip();
         Self {
             result: view.outcome().map(|outcome| Kept::of(&outcome.result, &outcome.metadata)),
-            digest: view.outcome().map(|outcome| show_hex(&outcome.digest())),
+            digest: view.outcome().map(|outcome| hex::encode(outcome.digest())),
             checkpoint,
             checkpoint_encoding,
             label: it.label.as_ref().map(|label| label.as_str().to_owned()),
