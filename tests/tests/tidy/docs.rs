@@ -234,7 +234,8 @@ fn the_readme_gives_one_test_command_and_the_one_command_start() {
 
 /// The names of metrics in a text.
 fn metrics(text: &str) -> BTreeSet<&str> {
-    let crates = ["core", "wire", "tls", "store", "host", "raft", "server", "cli", "client"];
+    let crates =
+        ["core", "wire", "tls", "store", "host", "raft", "regions", "cluster", "server", "cli", "client"];
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     // `hapax_export` is a member of an export's first and last line.
     let is_name =

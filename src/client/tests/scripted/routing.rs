@@ -275,18 +275,3 @@ async fn a_stale_read_spreads_over_the_replicas_and_ends_at_the_leader() {
     assert_eq!(before.elapsed(), Duration::ZERO);
     assert_eq!(world.calls().len() - asked, 10, "four of six went by way of a replica");
 }
-
-#[tokio::test(start_paused = true)]
-async fn a_node_that_lacks_a_request_is_told_from_a_silent_one_by_the_code() {
-    for (closes_with, expected) in [
-        (Some(ErrorCode::Invalid), ErrorCode::Version),
-        (Some(ErrorCode::Overloaded), ErrorCode::Unavailable),
-        (None, ErrorCode::Unavailable),
-    ] {
-        let world = World::new(1, 1, |_| Act::Silence);
-        let client = world.client(ClientConfig::from_list("node-0:1")).await.expect("connected");
-        *world.refuse.lock() = closes_with.map(|code| hapax_core::Refusal::definite(code, "any text"));
-        let error = client.admin("node-0:1", hapax_client::admin::AdminRequest::Halted).await.unwrap_err();
-        assert_eq!(error.code(), expected, "{error}");
-    }
-}

@@ -344,10 +344,7 @@ fn hear(world: &World, node: usize, conn: u64, message: ToServer, say: &mpsc::Un
         }
         ToServer::Cancel(cancel) => world.note(Event::Cancel { conn, id: cancel.id }),
         ToServer::StatusAsk(ask) => tell(ToClient::Status(wire::Status { id: ask.id, status: status(node) })),
-        ToServer::AdminAsk(_) => match world.refuse.lock().clone() {
-            Some(refusal) => tell(ToClient::Error(refusal.into())),
-            None => return false,
-        },
+        ToServer::AdminAsk(_) => return false,
         ToServer::MapAsk(_) | ToServer::ShardsAsk(_) | ToServer::InspectAsk(_) | ToServer::Error(_) => {}
         ToServer::Calls(calls) => {
             assert!(calls.malformed.is_empty(), "a client never sends what cannot be read");

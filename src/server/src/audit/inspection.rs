@@ -18,7 +18,7 @@ impl Audit {
         let text = key.and_then(|key| str::from_utf8(key).ok());
         let fields = [
             ("client", Some(caller.principal().as_str().to_owned()).filter(|name| !name.is_empty())),
-            ("certificate", origin.certificate.as_ref().map(|digest| hex::encode(digest))),
+            ("certificate", origin.certificate.as_ref().map(hex::encode)),
             ("from", origin.from.map(|from| from.to_string())),
             ("verb", Some(verb.to_owned())),
             ("tenant", Some(tenant.as_ref().map_or("*", Tenant::as_str).to_owned())),

@@ -132,7 +132,7 @@ impl Entry {
     fn asked_by(principal: &Principal, origin: &Origin) -> Self {
         Self {
             client: principal.as_str().to_owned(),
-            certificate: origin.certificate.as_ref().map(|digest| hex::encode(digest)),
+            certificate: origin.certificate.as_ref().map(hex::encode),
             from: origin.from.map(|from| from.to_string()),
             ..Self::new(Event::Asked)
         }
@@ -219,7 +219,7 @@ impl Entry {
     pub(super) fn denied(denied: &Denied<'_>) -> Self {
         let entry = Self {
             client: denied.client.to_owned(),
-            certificate: denied.certificate.as_ref().map(|digest| hex::encode(digest)),
+            certificate: denied.certificate.as_ref().map(hex::encode),
             from: denied.from.map(|from| from.to_string()),
             port: denied.port.map(Port::name),
             reply: Some(denied.refusal.code.name()),

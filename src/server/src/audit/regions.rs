@@ -17,7 +17,7 @@ impl Audit {
         let origin = caller.origin();
         let fields = [
             ("client", Some(caller.principal().as_str().to_owned()).filter(|name| !name.is_empty())),
-            ("certificate", origin.certificate.as_ref().map(|digest| hex::encode(digest))),
+            ("certificate", origin.certificate.as_ref().map(hex::encode)),
             ("from", origin.from.map(|from| from.to_string())),
             ("verb", Some(verb)),
         ];

@@ -77,6 +77,6 @@ mod tests {
             assert_eq!(effect(text, "hapax_server::node"), (Some(level), warnings), "{text:?}");
         }
         assert_eq!(effect("off", "hapax_server"), (None, 0));
-        assert_eq!(effect("hapax_raft", "hapax_cluster::node"), (Some(Level::TRACE), 1));
+        assert_eq!(effect("hapax_raft", "hapax_raft::shard"), (Some(Level::TRACE), 1));
     }
 }
