@@ -23,6 +23,7 @@ pub mod facts;
 pub mod fingerprint;
 mod formats;
 pub mod forms;
+mod invariants;
 pub mod limits;
 pub mod missing_id;
 pub mod money;

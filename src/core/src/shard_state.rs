@@ -192,6 +192,7 @@ pub fn apply_entry<R: Records>(
         };
 
         if !matches!(step.change, Change::Keep) {
+            debug_assert!(is_owned && split.is_open(), "P1: a shard changes only what it owns");
             split.note_change(&command.address, index);
         }
         effects.add(position, &command.address, &step.change);
@@ -209,6 +210,7 @@ pub fn apply_entry<R: Records>(
         }
         replies.push(step.reply);
     }
+    debug_assert!(replies.len() == batch.commands.len(), "each command has one reply");
     *state = ShardState { index, time, digest: effects.finish(split), ..*state };
     Ok(replies)
 }

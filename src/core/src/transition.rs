@@ -115,7 +115,7 @@ pub(crate) fn decide_in(
     }
     let settled = found.and_then(|record| record.settle(at.time));
     let input = VerbInput { found: settled.as_deref(), format, principal: &command.principal, at, stamp };
-    match &command.verb {
+    let transition = match &command.verb {
         Verb::Claim(claim) => verbs::claim::apply(claim, &input),
         Verb::Renew(renew) => verbs::renew::apply(renew, &input),
         Verb::Complete(complete) => verbs::complete::apply(complete, &input),
@@ -129,7 +129,12 @@ pub(crate) fn decide_in(
         Verb::Protect(note) => crate::protect::apply(*note, &input),
         // These need the state of the shard: see `apply_entry`.
         Verb::Region(_) | Verb::Split(_) => Transition::keep(Reply::Ignored),
+    };
+
+    if cfg!(debug_assertions) {
+        crate::invariants::check(&command.verb, &input, &transition);
     }
+    transition
 }
 
 /// The input of a verb.

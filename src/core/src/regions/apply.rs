@@ -178,6 +178,15 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
         Verb::Region(RegionVerb::SettleSeen(verdict)) => conflict::settle_seen(verdict, found, site),
         _ => decided(),
     };
+    if let (Reply::Granted(granted), Change::Put(_)) = (&transition.reply, &transition.change) {
+        debug_assert!(found.and_then(Record::conflicts).is_none(), "a key with a conflict is not granted");
+        debug_assert!(
+            site.route.is_none_or(|it| matches!(it.duty, Duty::Home(held) if granted.token < held.ceiling)),
+            "only a home grants, and below its ceiling"
+        );
+        debug_assert!(!site.table.is_unknown, "a shard without its table grants nothing");
+    }
+
     let Change::Put(mut record) = transition.change else { return transition };
     // A placeholder needs its version too: its tenant may get a route, whose feed must send it.
     let is_placeholder = FormatRules::of(command.format).every_loss_is_a_gap() && record.routed.is_some();
@@ -239,6 +248,11 @@ pub(super) fn note_change(record: &mut Record, before: Option<&Record>, site: Si
         // Should it get a route again, this region is the first home.
         ancestry.granted = ancestry.vector.advance(Side::First, record.token);
     }
+
+    debug_assert!(
+        before.is_none_or(|before| ancestry.vector >= before.ancestry().vector),
+        "a change has seen all before it"
+    );
     record.routed = Some(ancestry);
 }
 
@@ -247,6 +261,10 @@ pub(super) fn advance(ancestry: &mut Ancestry, route: &ShardRoute, at: At) -> su
     ancestry.kept_until = ancestry.kept_until.max(at.time.after(route.route.settings.grace_ms));
     let base = ancestry.vector;
     let dot = ancestry.vector.advance(route.side, at.token().unwrap_or_default());
+    debug_assert!(
+        ancestry.vector.of(route.side.other()) == base.of(route.side.other()),
+        "a region counts only its own changes"
+    );
     branch::note(ancestry, route, base, dot, at.time);
     dot
 }

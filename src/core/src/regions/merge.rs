@@ -48,6 +48,8 @@ pub(super) fn apply(stored: Option<&Record>, merge: &Merge, site: Site<'_>) -> T
         }
         _ => incoming,
     };
+
+    debug_assert!(record.ancestry().vector >= merge.record.ancestry().vector, "a merge has seen what came");
     Transition::put(Reply::Imported(record.kind_at(now)), record)
 }
 
@@ -303,6 +305,9 @@ fn merged(local: &Version<'_>, incoming: &Version<'_>, site: Site<'_>) -> (Recor
         record = record.needing_verdict(site.at.time);
         ancestry = record.ancestry().into_owned();
     }
+
+    debug_assert!(record.token == winner.record.token, "a merge makes no token");
+    debug_assert!(record.ending() == winner.record.ending(), "a merge changes no outcome");
     (record, ancestry)
 }
 

@@ -439,5 +439,9 @@ impl ShardRoutes {
         let entry = u64::from(Token::POSITION_MAX) + 1;
         let missing = floor.as_u64().saturating_sub(here);
         self.lift.by = self.lift.by.max(missing.div_ceil(entry).saturating_mul(entry));
+        debug_assert!(
+            here.saturating_add(self.lift.by) >= floor.as_u64(),
+            "no later token is below the floor"
+        );
     }
 }

@@ -73,6 +73,10 @@ impl Vote {
         if extension.generation >= self.promised {
             self.promised = extension.generation;
             self.learn(extension);
+            debug_assert!(
+                extension.generation == 0 || self.holds(extension),
+                "a vote stores what it accepts"
+            );
         }
     }
 

@@ -21,6 +21,22 @@ pub(crate) fn accept(state: &ShardSplit, verb: &SplitVerb, at: At) -> Option<Spl
     debug_assert!(after.slice.shard() == at.shard, "a shard has its own slice");
     debug_assert!(after.slice.modulus() >= before.slice.modulus(), "a slice only narrows");
     debug_assert!(after.attempt >= before.attempt, "attempts only rise");
+    debug_assert!(before.slice.includes(after.slice), "a shard gains no address");
+    debug_assert!(
+        after.slice == before.slice || matches!(after.phase, Phase::Sealed | Phase::Dropping(_)),
+        "a parent that gives addresses away still has their records"
+    );
+    debug_assert!(before.phase != Phase::Abandoned, "P10: an abandoned child never opens");
+    debug_assert!(is_child || after.lost_until >= before.lost_until, "P14: a parent forgets no loss");
+    match (&before.phase, &after.phase) {
+        (Phase::Filling(from), Phase::Filling(to)) => debug_assert!(to > from, "P4: a cursor only rises"),
+        (Phase::Filling(cursor), Phase::Whole) => {
+            debug_assert!(cursor.scan == Scan::Ended, "P7: a child opens only with its whole slice");
+        }
+        (from, Phase::Sealed) => debug_assert!(matches!(from, Phase::Giving(_)), "P6: a seal ends a copy"),
+        (Phase::Sealed, to) => debug_assert!(matches!(to, Phase::Dropping(_)), "a seal is never taken back"),
+        _ => {}
+    }
     Some(after)
 }
 

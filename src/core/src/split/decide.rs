@@ -120,7 +120,7 @@ pub fn next<S: Source>(order: Order, parent: &Parent, child: &Child, source: &S)
         return Ok(Next::Wait(WaitsFor::Order));
     }
 
-    Ok(match (&own.phase, child.proves(attempt)) {
+    let next = match (&own.phase, child.proves(attempt)) {
         (Phase::Whole, Proven::Open) if is_sealed => Next::Done,
 
         // P14: a child that was lost after the seal gets the leftovers, and then opens like any other (P7).
@@ -159,7 +159,29 @@ pub fn next<S: Source>(order: Order, parent: &Parent, child: &Child, source: &S)
         (Phase::Unsure, Proven::NeverOpens) => propose(SplitStep::Resume(order.child_lost_until)),
 
         _ => Next::Wait(WaitsFor::Child),
-    })
+    };
+
+    check_step(&next, is_sealed, &child.proves(attempt));
+    Ok(next)
+}
+
+/// What must be known before each step that cannot be taken back.
+fn check_step(next: &Next, is_sealed: bool, child: &Proven<'_>) {
+    let is_open = matches!(child, Proven::Open);
+    match next {
+        Next::Propose(SplitVerb { step: SplitStep::Open(_), .. }) => {
+            debug_assert!(is_sealed, "P7: a child opens only after its parent's seal");
+        }
+        Next::Propose(SplitVerb { step: SplitStep::BeginDrop | SplitStep::Drop(_), .. }) => {
+            debug_assert!(is_open, "P11: leftovers stay until the child is open");
+        }
+        Next::Propose(SplitVerb { step: SplitStep::Resume(_), .. }) => {
+            debug_assert!(matches!(child, Proven::NeverOpens), "P14: silence is no leave to resume");
+        }
+        Next::Discard => debug_assert!(!is_sealed, "P10: the child of a sealed parent is never discarded"),
+        Next::Done => debug_assert!(is_sealed && is_open, "a split ends with both halves served"),
+        Next::Propose(_) | Next::Wait(_) => {}
+    }
 }
 
 /// The next step of the copy; `None` if this replica is behind the cursor.

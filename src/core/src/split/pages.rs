@@ -81,6 +81,7 @@ pub(super) fn fill<S: Source>(
     }
 
     debug_assert!(draft.cursor > *from && draft.cursor.index <= parent.index, "a fill moves its cursor");
+    debug_assert!(draft.cursor.scan >= from.scan, "a scan never begins again");
     let rows = draft.rows.into_iter().collect();
     Ok(Some(Fill { from: from.clone(), to: draft.cursor, time: parent.time, rows }))
 }
@@ -134,6 +135,7 @@ impl Draft {
     }
 
     fn add_scanned(&mut self, page: Page) {
+        debug_assert!(page.rows.is_sorted_by(|(a, _), (b, _)| a < b), "a scan is in address order");
         let end = page.end();
         for (address, record) in page.rows {
             if self.child.contains(&address)
@@ -157,6 +159,7 @@ impl Draft {
 
     /// Adds a row, unless the entry is full. The first always fits.
     fn add(&mut self, address: &Address, record: Option<Arc<Record>>) -> bool {
+        debug_assert!(self.child.contains(address), "a child gets only its own slice");
         let mut size = SizeWriter::default();
         bincode::encode_into_writer((address, &record), &mut size, bincode::config::standard())
             .expect("counting bytes cannot fail");
@@ -168,6 +171,7 @@ impl Draft {
 
         self.rows.insert(address.clone(), record);
         self.bytes = bytes;
+        debug_assert!(self.rows.len() <= limits::ENTRY_COMMANDS, "a fill fits into one entry");
         true
     }
 }

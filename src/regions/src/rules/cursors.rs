@@ -129,6 +129,10 @@ impl FeedCursors {
     }
 
     pub(crate) fn begin_save(&self) -> Save {
+        debug_assert!(
+            self.committed.is_empty() || cover(&self.committed, self.founded),
+            "each address has one feed"
+        );
         let cursors = self.committed.values().map(|feed| feed.cursor.clone()).collect();
         let now = SavedCursors { copy: self.saved.copy, cursors };
         Save { cursors: (now != self.saved).then_some(now), sealed: self.committed_seal() }
@@ -138,6 +142,7 @@ impl FeedCursors {
     pub(crate) fn end_save(&mut self, save: Save) {
         self.saved_seal = save.sealed;
         if let Some(cursors) = save.cursors {
+            debug_assert!(cursors.copy == self.saved.copy, "cursors belong to one copy");
             self.saved = cursors;
         }
     }

@@ -68,6 +68,7 @@ impl Ledger {
     }
 
     pub(super) fn insert(&mut self, entry: Entry) {
+        debug_assert!(self.overlapping(&entry.route.prefix).is_none(), "a tenant has one route");
         self.entries.push(entry);
         self.entries.sort_by(|a, b| a.route.prefix.cmp(&b.route.prefix));
     }

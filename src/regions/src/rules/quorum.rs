@@ -67,6 +67,10 @@ impl Quorum<'_> {
         let assumed_end = entry.added.restarts.assumed_end;
         let sound = votes.clone().filter(|(_, end)| *end <= assumed_end);
         let sound = sound.map(|(stored, _)| stored).reduce(Extension::join);
+        debug_assert!(
+            sound.is_none_or(|it| own.join(it) == own),
+            "rule 1: no vote counts for more than was asked"
+        );
         let is_live = |it: &Extension| !it.horizon.has_passed_at(self.known.now);
         if sound.as_ref().is_some_and(is_live) {
             return sound;
@@ -123,6 +127,10 @@ impl Quorum<'_> {
     }
 
     fn assume(&self, entry: &mut Entry, end: WallTime) {
+        debug_assert!(
+            end.has_passed_at(self.known.now),
+            "rule 6: a region serves only after the end of a gap"
+        );
         let reported = self.route.witness.map(|it| it.report.vote.of(self.side.other()));
         if let Some(last) = reported.filter(|it| it.gap(entry.route.settings.max_skew_ms).end <= end) {
             entry.vote.learn(last);

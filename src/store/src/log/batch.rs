@@ -83,6 +83,10 @@ const NOWHERE: LogPosition = LogPosition { term: 0, index: 0 };
 
 impl Records {
     pub(super) fn push(&mut self, record: Record) {
+        debug_assert!(
+            record.group.is_some() != (record.kind == Kind::Judged),
+            "damage to a record names its group"
+        );
         self.bytes += record.bytes();
         self.groups.extend(record.group.as_ref().map(|group| group.id));
         self.list.push(record);
@@ -165,6 +169,7 @@ impl Records {
     /// Encodes the write for `offset` of the segment with these seeds.
     pub(super) fn encode(&self, seeds: Seeds, offset: u64, write: Outline, block_bytes: u32) -> Encoded {
         let len = write.bytes;
+        debug_assert!(len.is_multiple_of(block_bytes as usize), "a write is whole blocks");
         let write_header = WriteHeader {
             synced_end: write.synced_end,
             first_segment: write.first_segment,
@@ -239,6 +244,7 @@ impl Encoder {
         let padding = body.len().next_multiple_of(8) - body.len();
         self.encoded.copied.extend_from_slice(&[0; 8][..padding]);
         let offset = self.offset;
+        debug_assert!(offset.is_multiple_of(8), "a scan finds records at multiples of 8");
         self.offset += format::record_bytes(body.len()) as u64;
         usize::try_from(offset).unwrap_or(usize::MAX)
     }
@@ -253,10 +259,15 @@ impl Encoder {
 
     fn finish(mut self, len: usize) -> Encoded {
         let used = usize::try_from(self.offset - self.start).unwrap_or(usize::MAX);
+        debug_assert!(used <= len, "a write is as long as its header says");
         let padded = self.encoded.copied.len() + len.saturating_sub(used);
         self.encoded.copied.resize(padded, 0);
         self.end_piece();
         self.encoded.len = len;
+        debug_assert!(
+            self.encoded.slices().iter().map(|it| it.len()).sum::<usize>() == len,
+            "the pieces are the write"
+        );
         self.encoded
     }
 }

@@ -149,9 +149,13 @@ impl Mem {
         }
         self.slots.push_back(Slot { seq: self.next_seq, term, located, payload });
         self.next_seq += 1;
+
+        debug_assert!(self.last().is_some_and(|last| last.index == index), "a log has no hole");
+        debug_assert!(self.cached_from <= self.slots.len(), "the cache begins within the log");
     }
 
     fn forget(&mut self, slot: &Slot, segments: &Segments) {
+        debug_assert!(slot.payload.is_some() || slot.located.is_some(), "an entry is in memory or on disk");
         self.cached_bytes -= slot.payload.as_ref().map_or(0, Bytes::len);
         if let Some(at) = slot.located {
             segments.dead(at);
@@ -167,6 +171,8 @@ impl Mem {
             }
         }
         self.cached_from = self.cached_from.min(self.slots.len());
+        debug_assert!(self.slot(index).is_none(), "a truncated entry is gone");
+        debug_assert!(!self.slots.is_empty() || self.cached_bytes == 0, "an empty log caches nothing");
     }
 
     /// Removes the entries up to `position`.
@@ -179,6 +185,7 @@ impl Mem {
             self.first += 1;
             self.cached_from = self.cached_from.saturating_sub(1);
         }
+        debug_assert!(self.slot(position.index).is_none(), "a purged entry is gone");
     }
 
     /// Records the location of the entry with sequence number `seq`, if it still exists.
@@ -190,6 +197,10 @@ impl Mem {
         if let Some(slot) = self.slots.get_mut(offset).filter(|slot| slot.seq == seq) {
             segments.live(at);
             if let Some(old) = slot.located.replace(at) {
+                debug_assert!(
+                    (old.segment, old.offset) < (at.segment, at.offset),
+                    "a copy is newer than its original"
+                );
                 segments.dead(old);
             }
         }

@@ -163,6 +163,10 @@ impl Queue {
     }
 
     pub(super) fn give_back(&self, bytes: u32) {
+        debug_assert!(
+            self.room.available_permits() + bytes as usize <= self.room_max as usize,
+            "space is given back once"
+        );
         self.room.add_permits(bytes as usize);
     }
 

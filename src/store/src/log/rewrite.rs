@@ -59,6 +59,7 @@ impl Rewriter {
         queued_bytes: usize,
         records: &mut Records,
     ) {
+        debug_assert!(records.list.is_empty(), "copies precede the queued records, which take precedence");
         let Some(oldest) = to_empty(shared, current) else { return };
         if self.segment != oldest {
             *self = Self { segment: oldest, next: None };

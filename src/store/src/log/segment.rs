@@ -106,13 +106,15 @@ impl Segments {
 
     pub(super) fn live(&self, at: Located) {
         if let Some(segment) = self.in_use.read().get(&at.segment) {
+            debug_assert!(at.len > 0, "every live record keeps its segment");
             segment.live_bytes.fetch_add(u64::from(at.len), Ordering::Relaxed);
         }
     }
 
     pub(super) fn dead(&self, at: Located) {
         if let Some(segment) = self.in_use.read().get(&at.segment) {
-            segment.live_bytes.fetch_sub(u64::from(at.len), Ordering::Relaxed);
+            let live_bytes = segment.live_bytes.fetch_sub(u64::from(at.len), Ordering::Relaxed);
+            debug_assert!(live_bytes >= u64::from(at.len), "a record dies once");
         }
     }
 

@@ -290,6 +290,7 @@ impl LogWriter {
 
     /// Collects the records of a batch.
     fn gather(&mut self, batch: Batch) -> Work {
+        debug_assert!(self.waiting_work.is_none(), "nothing overtakes a write that waits for room");
         let mut records = Records::default();
         // Copies of older records come first, so that queued records take precedence.
         let queued_bytes = batch.ops.iter().map(|queued| queued.record_bytes).sum();
@@ -322,6 +323,7 @@ impl LogWriter {
 
     /// Writes the collected records; returns whether there was room.
     fn carry_out(&mut self, work: &Work) -> Result<bool, LogError> {
+        debug_assert!(!self.finished, "nothing is written after a failure");
         let failed = work.batch.ops.iter().find_map(|queued| match &queued.op {
             Op::Fail(error) => Some(error.clone()),
             _ => None,
@@ -355,6 +357,17 @@ impl LogWriter {
             return Ok(false);
         }
         let Some(current) = &mut self.current else { return Err(LogError::Stopped) };
+        debug_assert!(fits(current), "a write lies in one segment");
+        debug_assert!(
+            current.offset.is_multiple_of(u64::from(block_bytes)),
+            "no synced block is written again"
+        );
+        debug_assert!(self.first_segment <= current.id, "the current segment is never given up");
+        debug_assert!(
+            (current.id, current.offset) >= (self.synced_end.segment, self.synced_end.offset),
+            "a write comes after all that is synced"
+        );
+
         let (synced_end, first_segment) = (self.synced_end, self.first_segment);
         let previous = self.previous.take();
         let outline = Outline { bytes, synced_end, first_segment, previous };
@@ -400,6 +413,7 @@ impl LogWriter {
         let Some(begun) = self.pool.take(len, header)? else { return Ok(false) };
         let Begun { header, file, is_recycled } = begun;
         let SegmentHeader { segment: id, segment_bytes: bytes, .. } = header;
+        debug_assert!(self.current.as_ref().is_none_or(|last| last.id < id), "the ids of segments rise");
         if self.first_segment == 0 {
             self.first_segment = id;
         }
@@ -414,6 +428,8 @@ impl LogWriter {
 
     /// Updates the groups with the locations of their records.
     fn publish(&mut self, segment: u64, records: &Records, encoded: &Encoded) {
+        debug_assert!(self.synced_end.segment == segment, "a record is published after its sync");
+        debug_assert!(encoded.offsets.len() == records.list.len(), "each record has its place");
         let counters = &self.shared.counters;
         add(&counters.writes, 1);
         add(&counters.empty_writes, u64::from(records.list.is_empty()));

@@ -101,6 +101,7 @@ impl StateMachine {
         if applied.is_retired {
             return Err(io::Error::other("the replica has stopped"));
         }
+        debug_assert!(applied.position.is_none_or(|last| last.index < at.index), "an entry is applied once");
         let mut changes = Vec::new();
         let mut result = Applied::default();
         match prepared {

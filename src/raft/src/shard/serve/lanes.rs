@@ -78,6 +78,7 @@ impl<T> Lanes<T> {
 
     /// Takes that item; the next turn goes to another lane.
     pub fn pop(&mut self) -> Option<T> {
+        debug_assert!(self.turns.len() == self.lanes.len(), "each lane has one turn");
         let turn = self.turns.pop_front()?;
         let lane = self.lanes.get_mut(&turn)?;
         let item = lane.iter_mut().find_map(VecDeque::pop_front)?;
@@ -101,6 +102,7 @@ impl<T> Lanes<T> {
         self.len -= taken.len();
         self.lanes.retain(|_, lane| !lane.iter().all(VecDeque::is_empty));
         self.turns.retain(|name| self.lanes.contains_key(name));
+        debug_assert!(self.is_empty() == self.turns.is_empty(), "every item has a turn");
         taken
     }
 }

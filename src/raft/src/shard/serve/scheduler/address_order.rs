@@ -85,6 +85,7 @@ impl Lines {
     #[must_use]
     pub fn end_command(&mut self, address: &Address) -> bool {
         let Some(line) = self.lines.get_mut(address) else { return false };
+        debug_assert!(line.commands > 0, "each command ends once");
         line.commands = line.commands.saturating_sub(1);
         if line.is_idle() {
             self.tidy(address);
@@ -111,6 +112,7 @@ impl Lines {
         if before != Some(holder) {
             self.forget_lapse(address, before);
             self.lapses.insert((holder.lapses_at, address.clone()));
+            debug_assert!(self.lapses.len() <= self.lines.len(), "a line waits for one lease at most");
         }
     }
 

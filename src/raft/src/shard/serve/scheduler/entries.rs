@@ -54,6 +54,7 @@ impl Scheduler {
     pub(super) fn enqueue(&mut self, id: CallId, found: Option<&Record>, now: &Now<'_>) {
         let Some(waiting) = self.calls.get(id) else { return };
         let Work::Command { command, quota } = &waiting.call.work else { return };
+        debug_assert!(self.term.is_some(), "only a leader queues commands");
         let lane = command.address.tenant_root();
         if waiting.call.is_claim() {
             if self.is_short_of_room
@@ -153,6 +154,8 @@ impl Scheduler {
 
     fn propose_entry(&mut self, (term, time): (u64, LogTime), calls: Vec<CallId>, now: &Now<'_>) {
         (self.is_tick_wanted, self.tick_retry_at) = (false, None);
+        debug_assert!(self.term == Some(term), "only the leader proposes, and in its own term");
+        debug_assert!(calls.len() <= self.limits.entry_commands, "each command's position fits its token");
         let commands: Vec<&Command> =
             calls.iter().filter_map(|id| self.calls.get(*id)?.call.command()).collect();
         let bytes = encode_commands(time, &commands);
@@ -164,6 +167,8 @@ impl Scheduler {
             let freed = calls.into_iter().filter_map(|id| self.take_command(id, &refusal)).collect();
             return self.end_commands(freed, now);
         }
+        debug_assert!(commands.len() == calls.len(), "replies are matched to calls by their position");
+        debug_assert!(self.entries.back().is_none_or(|last| last.number < number), "entries are in order");
         let commands = commands.len();
         for id in &calls {
             self.calls.set_stage(*id, Stage::Proposed(number));
@@ -303,6 +308,10 @@ impl Scheduler {
             let (reply, facts) = (replies.next(), all_facts.next().unwrap_or_default());
             let Some(waiting) = self.calls.get_mut(id) else { continue };
             waiting.call.stopwatch.lap_applied(applied.took, now.at);
+            debug_assert!(
+                matches!(waiting.stage(), Stage::Proposed(_)),
+                "only a proposed call gets a reply of apply"
+            );
             freed.extend(waiting.call.ordered_address().cloned());
             match reply {
                 // The key has a holder, and the call may wait for it.
@@ -342,6 +351,7 @@ impl Scheduler {
         let ticked: Vec<Ticking> = self.ticking.extract_if(.., |it| it.after < number).collect();
         for Ticking { id, .. } in ticked {
             let Some(waiting) = self.calls.get_mut(id) else { continue };
+            debug_assert!(matches!(waiting.stage(), Stage::Tick), "it has waited for this time");
             waiting.is_ticked = true;
             match waiting.call.address().cloned() {
                 Some(address) => self.go_on(id, &address, None, now),

@@ -304,6 +304,17 @@ impl Scheduler {
             self.propose(now);
             self.give_confirmed(now);
         }
+
+        debug_assert!(self.entries.len() <= self.limits.entries, "the pipeline is bounded");
+        debug_assert!(self.ready.len() <= self.calls.queued(), "no answered command stays in a lane");
+        debug_assert!(
+            self.calls.proposed() == 0 || !self.entries.is_empty(),
+            "a proposed call has its entry"
+        );
+        debug_assert!(
+            self.term.is_some() || self.load() == (0, 0),
+            "a follower keeps only what is in the log"
+        );
         std::mem::take(&mut self.actions)
     }
 
@@ -382,6 +393,7 @@ impl Scheduler {
     fn admit(&mut self, id: CallId, now: &Now<'_>) {
         let Some(waiting) = self.calls.get(id) else { return };
         let looks_first = waiting.call.looks_first();
+        debug_assert!(matches!(waiting.stage(), Stage::New), "a call waits in one place");
         let line = waiting.call.address().and_then(|address| self.lines.get_mut(address));
         match line {
             Some(line) if line.is_blocked(looks_first) => line.blocked.push_back(id),
@@ -459,6 +471,7 @@ impl Scheduler {
     }
 
     fn read_witness(&self, seen: &Seen) -> Witness {
+        debug_assert!(seen.is_owned, "a shard answers only for its own slice");
         Witness { shard: self.shard, index: seen.index, position: 0, time: seen.time, basis: Basis::Read }
     }
 
@@ -678,6 +691,7 @@ impl Scheduler {
         let _refused = self.ready.take(|_| true);
         self.lines.clear();
         self.keep_lines_of_entries();
+        debug_assert!(self.load() == (0, 0), "only the calls in entries are left");
         self.confirmations.forget();
         self.notes.forget();
         self.group_commit.leave();
@@ -693,10 +707,15 @@ impl Scheduler {
     }
 
     fn refuse(&mut self, id: CallId, refusal: Refusal) {
+        debug_assert!(
+            refusal.definite || self.calls.get(id).is_none_or(|it| matches!(it.stage(), Stage::Proposed(_))),
+            "a refusal is definite unless the call was proposed"
+        );
         self.answer(id, Answer::refused(refusal), Facts::default());
     }
 }
 
 fn refuse(call: QueuedCall, refusal: Refusal) -> Action {
+    debug_assert!(refusal.definite, "a call that was not taken in has had no effect");
     Action::Answer(call, Answer::refused(refusal), Facts::default())
 }

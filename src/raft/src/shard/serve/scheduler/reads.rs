@@ -55,6 +55,7 @@ impl Confirmations {
 
     /// Notes that one has succeeded.
     pub(super) fn succeeded(&mut self, number: u64) {
+        debug_assert!(number <= self.begun, "only what has begun confirms leadership");
         self.done = self.done.max(number);
     }
 
@@ -74,6 +75,7 @@ impl Scheduler {
     pub(super) fn keep_until_confirmed(&mut self, id: CallId, answer: Answer, facts: Facts, now: &Now<'_>) {
         let Some(waiting) = self.calls.get(id) else { return };
         let wait = &mut self.confirmations;
+        debug_assert!(waiting.came_after <= wait.begun, "the next confirmation counts for it");
         wait.newest =
             if wait.replies.is_empty() { waiting.came_after } else { wait.newest.max(waiting.came_after) };
         wait.since.get_or_insert(now.at);
@@ -117,6 +119,7 @@ impl Scheduler {
             let mut is_any_given = false;
             for id in confirmed {
                 let Some(waiting) = self.calls.remove(id) else { continue };
+                debug_assert!(matches!(waiting.stage, Stage::Leadership(_)), "every call is answered");
                 if let Stage::Leadership(kept) = waiting.stage {
                     let (answer, facts) = *kept;
                     self.actions.push(Action::Answer(waiting.call, answer, facts));
@@ -130,6 +133,7 @@ impl Scheduler {
             }
         }
         if self.needs_round(now.at) {
+            debug_assert!(self.confirmations.round.is_none(), "one round is in flight at a time");
             let round = self.confirmations.begin();
             (self.confirmations.round, self.confirmations.retry_at) = (Some(round), None);
             self.actions.push(Action::ConfirmLeadership(round, term));

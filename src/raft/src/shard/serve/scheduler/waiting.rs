@@ -65,6 +65,7 @@ impl Counts {
     }
 
     fn subtract(&mut self, name: &[u8]) {
+        debug_assert!(self.of(name) > 0, "only what was counted is subtracted");
         match self.0.get_mut(name) {
             Some(count @ 2..) => *count -= 1,
             _ => drop(self.0.remove(name)),
@@ -227,6 +228,18 @@ impl Calls {
             self.count(&stage, -1);
             return None;
         };
+        debug_assert!(
+            matches!(waiting.stage, Stage::Queued) == matches!(stage, Stage::Proposed(_)),
+            "the way into an entry is the queue, and the queue leads nowhere else"
+        );
+        debug_assert!(
+            !matches!(waiting.stage, Stage::Proposed(_)) || matches!(stage, Stage::New),
+            "an applied call is answered, or begins again"
+        );
+        debug_assert!(
+            !matches!(waiting.stage, Stage::Leadership(_)),
+            "a reply that is ready is not decided again"
+        );
         self.now.into_iter().for_each(|now| waiting.lap(now));
         if matches!(stage, Stage::Holder) {
             // After a wait, the caller may be about to give up.
@@ -258,6 +271,12 @@ impl Calls {
         if waiting.stage.is_queued() {
             self.tenants.subtract(waiting.call.tenant());
         }
+
+        debug_assert!(self.proposed + self.for_holder <= self.calls.len(), "a call counts in one stage");
+        debug_assert!(
+            !self.calls.is_empty() || (self.tenants.0.is_empty() && self.pending.0.is_empty()),
+            "no count outlasts its calls"
+        );
         Some(waiting)
     }
 

@@ -97,6 +97,8 @@ impl Collector {
                 steps.push((ends[0].0, ended_bytes));
             }
         }
+        debug_assert!(steps.is_sorted_by(|a, b| a.0 < b.0 && a.1 <= b.1), "times and bytes ascend");
+        debug_assert!(steps.last().map_or(0, |(_, bytes)| *bytes) == all_bytes, "the last end is exact");
         Ends { steps, results: self.results }
     }
 }

@@ -43,6 +43,7 @@ pub(in crate::records::engine) fn split(key: &[u8]) -> Option<(u64, &[u8])> {
 
 /// The address of a key that has a number.
 pub(super) fn address(key: &Bytes) -> Bytes {
+    debug_assert!(split(key).is_some(), "the row has a number");
     key.slice(PREFIX_BYTES.min(key.len())..)
 }
 

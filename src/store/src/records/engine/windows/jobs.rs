@@ -67,6 +67,28 @@ impl Draft {
         Self { list: layout.list.clone(), windows: layout.windows.clone(), replaced: Vec::new() }
     }
 
+    /// What holds from one layout to the next.
+    fn check_follows(&self, old: &Layout) {
+        let (from, to) = (&old.list.moved, &self.list.moved);
+        debug_assert!(to.sealed >= from.sealed, "no sealed row of the head counts again");
+        debug_assert!(to.sealed < old.open, "the open rows are never taken for sealed");
+        debug_assert!(
+            to.unconverted_after.is_none()
+                || (from.unconverted_after.is_some() && to.unconverted_after >= from.unconverted_after),
+            "no converted row counts again"
+        );
+        debug_assert!(
+            self.list.windows.iter().map(Vec::len).eq(self.windows.iter().map(|it| it.0.len())),
+            "the list names the open parts"
+        );
+        debug_assert!(self.list.windows.iter().all(|parts| !parts.is_empty()), "no window is empty");
+        debug_assert!(
+            self.windows.iter().map(|it| it.0.len()).sum::<usize>() + self.replaced.len()
+                >= old.parts().count(),
+            "each part stays, or is retired"
+        );
+    }
+
     /// Puts one window, unless it is empty, in the place of some.
     pub(super) fn replace_windows(&mut self, places: Range<usize>, parts: NewParts) {
         self.list.windows.splice(places.clone(), [Vec::new()]);
@@ -80,7 +102,10 @@ impl Draft {
             parts.into_iter().map(|(entry, it)| (entry, Arc::new(it))).unzip();
         self.list.windows[window].splice(places.clone(), entries);
         self.replaced.extend(self.windows[window].0.splice(places, parts));
-        debug_assert!(self.windows[window].0.is_sorted_by(|a, b| a.last_key() < b.first_key()));
+        debug_assert!(
+            self.windows[window].0.is_sorted_by(|a, b| a.last_key() < b.first_key()),
+            "parts do not overlap"
+        );
 
         if self.windows[window].0.is_empty() {
             self.list.windows.remove(window);
@@ -222,6 +247,7 @@ impl WindowedSpace {
 
     /// Makes a draft the layout, durably.
     pub(super) fn commit(&self, work: &mut Work, draft: Draft) -> Result<(), StoreError> {
+        draft.check_follows(&self.layout());
         self.check_open()?;
         self.fatal(self.head.write_as_table(draft.list.row()))?;
         work.is_listed = true;
@@ -367,6 +393,7 @@ impl Run<'_> {
 
         let layout = space.layout();
         let number = layout.list.moved.sealed + 1;
+        debug_assert!(number < layout.open, "no batch writes under a number that is being sealed");
         let rows =
             Layout::numbered_rows(space.head.view()?.as_ref(), number, Bound::Unbounded, Bound::Unbounded);
         let all = layout.windows.len();
@@ -384,6 +411,7 @@ impl Run<'_> {
     }
 
     fn reclaim(&mut self, window: usize, places: Range<usize>) -> Result<(), StoreError> {
+        debug_assert!(!places.is_empty(), "a job does some work, so that the space comes to rest");
         let layout = self.space.layout();
         let rows = layout::all_rows(layout.windows[window].0[places.clone()].to_vec());
         let place = Place::among(&layout, window..window + 1, &layout.list.windows[window][places.clone()]);
@@ -393,6 +421,7 @@ impl Run<'_> {
     }
 
     fn join(&mut self, places: Range<usize>) -> Result<(), StoreError> {
+        debug_assert!(places.len() >= 2, "a join leaves fewer windows");
         let layout = self.space.layout();
         let sources =
             layout.windows[places.clone()].iter().rev().map(|window| layout::all_rows(window.0.clone()));
@@ -436,6 +465,12 @@ impl Run<'_> {
         let mut unlisted = space.begin_parts(self.work)?;
         let layout = space.layout();
         let mut draft = Draft::of(&layout);
+        debug_assert!(place.older.start == 0, "a tombstone is dropped only if nothing older has its key");
+        debug_assert!(place.older.end <= place.newer.start, "no window is both older and newer");
+        debug_assert!(
+            place.kind != Kind::Seal || place.newer.is_empty(),
+            "the head is newer than all windows"
+        );
         let is_unconverted = |key: &[u8]| {
             let may_be = !matches!(place.kind, Kind::Conversion(_)) && layout.list.moved.is_unconverted(key);
             Ok(may_be && space.head.get(key)?.is_some())

@@ -118,6 +118,7 @@ fn clip<'a>((from, to): Bounds<'a>, first: Bound<&'a [u8]>, end: Option<&'a [u8]
 impl Layout {
     /// The numbers of the head's rows that count, the newest first.
     fn numbers(&self) -> impl Iterator<Item = u64> {
+        debug_assert!(self.open > self.list.moved.sealed, "the open rows count");
         (self.list.moved.sealed + 1..=self.open).rev()
     }
 

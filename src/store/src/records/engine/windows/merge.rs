@@ -43,7 +43,10 @@ impl Merged {
         let Some(mut first) = self.heads.peek_mut() else { return Ok(None) };
         let source = first.0.1;
         let Reverse((key, _, value)) = match self.sources[source].next().transpose()? {
-            Some((key, value)) => std::mem::replace(&mut *first, Reverse((key, source, value))),
+            Some((key, value)) => {
+                debug_assert!(key > first.0.0, "the keys of a source ascend");
+                std::mem::replace(&mut *first, Reverse((key, source, value)))
+            }
             None => PeekMut::pop(first),
         };
         Ok(Some((key, value)))

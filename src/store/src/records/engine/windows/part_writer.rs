@@ -6,6 +6,7 @@ use super::list::Entry;
 use super::part::{Part, Shelf, TABLE_IDS_FROM};
 use crate::records::error::StoreError;
 use bytes::Bytes;
+use hapax_core::LogTime;
 use lsm_tree::config::BloomConstructionPolicy;
 use lsm_tree::table::Writer;
 use lsm_tree::{InternalValue, ValueType};
@@ -27,6 +28,7 @@ impl Unlisted {
 
     /// From now on only a list decides whether their files stay.
     pub(super) fn for_list(mut self) -> Vec<(Entry, Part)> {
+        debug_assert!(self.ids.len() == self.parts.len(), "a list names only finished files");
         self.ids.clear();
         std::mem::take(&mut self.parts)
     }
@@ -96,6 +98,11 @@ impl<'a> PartWriter<'a> {
             superseded_bytes: 0,
             erased_at: None,
         };
+
+        debug_assert!(
+            entry.ends.ended_bytes(LogTime(u64::MAX)) <= entry.bytes,
+            "no more ends than a part has"
+        );
 
         // What it has just written is no damage of the replica.
         let part = shelf.open(&entry).map_err(not_written)?;

@@ -142,6 +142,11 @@ impl Facts<'_> {
         let parts = &self.list.windows[window];
         let before = parts[..at].iter().rev().take_while(&mut takes).count();
         let after = parts[at + 1..].iter().take_while(&mut takes).count();
+        debug_assert!(
+            parts[at - before..=at + after].iter().map(|part| self.live_bytes(part)).sum::<u64>()
+                <= self.room_bytes,
+            "no job writes more than the disk has room for"
+        );
         Some(Job::Reclaim { window, parts: at - before..at + 1 + after })
     }
 

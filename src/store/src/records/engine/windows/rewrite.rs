@@ -45,7 +45,10 @@ impl Rewrite<'_> {
         let Ok(record) = decode_record(key, &value) else { return self.write(key, value, RowEnd::default()) };
 
         let (record, is_shrunk) = match decide_record(&record, self.now) {
-            Decision::Drop => return self.removal(key),
+            Decision::Drop => {
+                debug_assert!(record.settle(self.now).is_none(), "only what has ended is dropped");
+                return self.removal(key);
+            }
             Decision::Shrink(spent) => (spent, true),
             Decision::Keep => (record, false),
         };
