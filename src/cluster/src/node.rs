@@ -9,14 +9,14 @@ use hapax_host::env::Env;
 use hapax_host::stop::StopFlag;
 use hapax_raft::base::atomic_file::AtomicFileError;
 use hapax_raft::base::call::{Call, Caller};
+use hapax_raft::base::cluster_history::ClusterHistoryFile;
 use hapax_raft::base::config::NodeConfig;
 use hapax_raft::base::current_map::CurrentMap;
 use hapax_raft::base::observe::Observer;
 use hapax_raft::base::own_replicas::Placement;
-use hapax_raft::base::past::PastFile;
 use hapax_raft::base::read_permits::ReadPermits;
 use hapax_raft::log_time::clock_file::{self, ClockFile};
-use hapax_raft::log_time::held_file::HeldFile;
+use hapax_raft::log_time::clock_lag_file::ClockLagFile;
 use hapax_raft::map_edit::{EditError, edit, edit_with, read_newest};
 use hapax_raft::membership::moves;
 use hapax_raft::router::{Router, http_hint};
@@ -29,8 +29,8 @@ use hapax_raft::shard::serve::group_commit::GroupCommit;
 use hapax_raft::shard::serve::payload_memory::Payloads;
 pub use hapax_raft::shard::tasks::readiness::Readiness;
 use hapax_raft::shard::tasks::{
-    boot_exchange, clock_poll, compare_digests, confirm_leadership, count_quotas, health_watch, heartbeats,
-    past_exchange, readiness, renew_files, scrub,
+    boot_exchange, clock_poll, cluster_history_exchange, compare_digests, confirm_leadership, count_quotas,
+    health_watch, heartbeats, readiness, renew_files, scrub,
 };
 use hapax_raft::status;
 use hapax_raft::transport::links::Links;
@@ -64,7 +64,7 @@ pub enum StartError {
         "the file `past` cannot be read: {0}. Copy it from another node of the cluster. Without one, remove it: keys that \
          shorter policies have forgotten can then run again"
     )]
-    Past(AtomicFileError),
+    ClusterHistory(AtomicFileError),
 }
 
 /// The open storage of a node.
@@ -109,10 +109,15 @@ impl Node {
         links.follow(&map.now());
         let mut context = Context {
             halts: Halts::open(Arc::clone(&disk), dir).map_err(StartError::Halts)?,
-            past: PastFile::open(Arc::clone(&disk), dir, map.policies(), WallTime(env.clock.wall_ms()))
-                .map_err(StartError::Past)?,
+            cluster_history: ClusterHistoryFile::open(
+                Arc::clone(&disk),
+                dir,
+                map.policies(),
+                WallTime(env.clock.wall_ms()),
+            )
+            .map_err(StartError::ClusterHistory)?,
             clocks: Arc::new(ClockFile::open(Arc::clone(&disk), dir, &env)),
-            held: Arc::new(HeldFile::open(Arc::clone(&disk), dir)),
+            clock_lags: Arc::new(ClockLagFile::open(Arc::clone(&disk), dir)),
             founding: Arc::clone(acceptor.peer_state().founding()),
             engine: config.engine,
             health: Health::new(config.settings.clone(), config.spread_leaders),
@@ -183,7 +188,7 @@ impl Node {
         hapax_host::task::spawn(health_watch::run(Arc::clone(replicas), stop()));
         hapax_host::task::spawn(health_watch::ask_peers(Arc::clone(context), stop()));
         hapax_host::task::spawn(boot_exchange::run(Arc::clone(context), stop()));
-        hapax_host::task::spawn(past_exchange::run(Arc::clone(context), stop()));
+        hapax_host::task::spawn(cluster_history_exchange::run(Arc::clone(context), stop()));
         hapax_host::task::spawn(count_quotas::run(Arc::clone(replicas), stop()));
         hapax_host::task::spawn(scrub::run(Arc::clone(replicas), stop()));
         hapax_host::task::spawn(renew_files::run(Arc::clone(context), stop()));

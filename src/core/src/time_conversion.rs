@@ -10,7 +10,7 @@ use crate::record::{Record, State};
 use crate::time::{LogTime, WallTime};
 
 impl LogTime {
-    /// The same number. It is too early by the shard's [`Lag`], or too late by its [`Ahead`]: the caller must be safe either way.
+    /// The same number. It is too early by the shard's [`ClockLag`], or too late by its [`Ahead`]: the caller must be safe either way.
     #[must_use]
     pub fn as_wall_time(self) -> WallTime {
         WallTime(self.0)
@@ -18,7 +18,7 @@ impl LogTime {
 }
 
 impl WallTime {
-    /// The same number. It is too late by the shard's [`Lag`], or too early by its [`Ahead`]: the caller must be safe either way.
+    /// The same number. It is too late by the shard's [`ClockLag`], or too early by its [`Ahead`]: the caller must be safe either way.
     #[must_use]
     pub fn as_log_time(self) -> LogTime {
         LogTime(self.0)
@@ -27,14 +27,14 @@ impl WallTime {
 
 /// How far a shard's log time is behind the wall clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Lag {
+pub struct ClockLag {
     /// Its log time.
     pub now: LogTime,
     /// The wall clocks minus that; 0 if they are not ahead.
     pub ms: u64,
 }
 
-impl Lag {
+impl ClockLag {
     /// Log time that trails by less is not held: elections and slow answers cost that much, and slewing makes it up.
     pub const HELD_MIN_MS: u64 = 5_000;
 
@@ -113,7 +113,7 @@ impl Ahead {
     /// Whether it is as far ahead as a log time that is held is behind.
     #[must_use]
     pub fn is_far(self) -> bool {
-        self.ms >= Lag::HELD_MIN_MS
+        self.ms >= ClockLag::HELD_MIN_MS
     }
 
     /// The earliest that the wall clocks may have shown at a past log time. The shard was further ahead then: it loses 1 ms in
@@ -136,12 +136,12 @@ impl Record {
     #[must_use]
     pub fn by_log_time(self, ahead: Ahead) -> Self {
         // Seen from that shard, the wall clocks lag. They catch up faster than a shard does, so no deadline comes early.
-        self.by_wall_clock(Lag { now: ahead.wall.as_log_time(), ms: ahead.ms })
+        self.by_wall_clock(ClockLag { now: ahead.wall.as_log_time(), ms: ahead.ms })
     }
 
     /// This record with its deadlines by the wall clocks.
     #[must_use]
-    pub fn by_wall_clock(mut self, lag: Lag) -> Self {
+    pub fn by_wall_clock(mut self, lag: ClockLag) -> Self {
         if lag.ms == 0 {
             return self;
         }

@@ -153,7 +153,10 @@ pub(super) async fn commit_here(
 
     // These pass no router, and would keep a child from catching up.
     let map = region.context().map.now();
-    if commands.iter().filter_map(|it| map.owner(&it.address).1).any(|attempt| region.router.is_held(attempt))
+    if commands
+        .iter()
+        .filter_map(|it| map.owner(&it.address).1)
+        .any(|attempt| region.router.is_paused(attempt))
     {
         return Err(unavailable("the shard is being split"));
     }

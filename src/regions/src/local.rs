@@ -106,11 +106,11 @@ impl LocalRegion {
 
     /// What the other regions hear of this one.
     pub(super) fn describe(&self, prefix: &Prefix) -> Description {
-        let known = self.context().past.now();
+        let known = self.context().cluster_history.now();
         Description {
             format: self.context().links.format(),
             policies: self.policies(prefix),
-            remembered: known.past.remembered.under(prefix, known.present()),
+            remembered: known.cluster_history.remembered.under(prefix, known.present()),
         }
     }
 

@@ -107,9 +107,9 @@ pub const SITES_ASK: u8 = 182;
 /// Peers: where the peer and its connected peers are.
 pub const SITES_REPLY: u8 = 183;
 /// Peers: what the node knows of the cluster's past, and a request for what the peer knows.
-pub const PAST_ASK: u8 = 184;
+pub const CLUSTER_HISTORY_ASK: u8 = 184;
 /// Peers: what the peer knows of it.
-pub const PAST_REPLY: u8 = 185;
+pub const CLUSTER_HISTORY_REPLY: u8 = 185;
 /// Peers: a step for the child of a split.
 pub const SPLIT_ASK: u8 = 186;
 /// Peers: the state of that child.

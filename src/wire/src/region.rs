@@ -13,7 +13,7 @@ use bincode::de::Decoder;
 use bincode::enc::Encoder;
 use bincode::error::{DecodeError, EncodeError};
 use bincode::{Decode, Encode};
-use hapax_core::past::Remembered;
+use hapax_core::cluster_history::Remembered;
 use hapax_core::regions::{Extension, Gap, Prefix, Route, Vote};
 use hapax_core::split::Slice;
 use hapax_core::{Address, Answer, LogTime, Principal, Record, Refusal, Request, Token, WallTime, tagged};

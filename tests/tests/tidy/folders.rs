@@ -8,7 +8,10 @@ use std::fs;
 /// The folders of each directory that has several, from the lowest to the highest. After a `<` stand the only ones that a folder
 /// may import. Files can be listed too; those that are not may import, and be imported by, all.
 const ORDERS: [(&str, &[&str]); 16] = [
-    ("src/core/src", &["policy", "view", "record", "access", "verbs", "past", "regions", "split", "quota"]),
+    (
+        "src/core/src",
+        &["policy", "view", "record", "access", "verbs", "cluster_history", "regions", "split", "quota"],
+    ),
     ("src/wire/src", &["codec", "frame", "status", "map", "client", "peer"]),
     ("src/store/src", &["disk", "log", "codec", "records"]),
     ("src/store/src/records", &["engine", "filter", "snapshot", "shard"]),

@@ -16,8 +16,8 @@ use hapax_client::{Client, ErrorCode};
 use hapax_core::regions::Prefix;
 use hapax_core::request::{Ask, ListAsk};
 use hapax_core::split::Slice;
-use hapax_core::{Lag, LogTime, WallTime};
-use hapax_server::backup::lags::Lags;
+use hapax_core::{ClockLag, LogTime, WallTime};
+use hapax_server::backup::clock_lags::ClockLags;
 use hapax_server::backup::parallel::SHARDS_AT_ONCE;
 use hapax_server::backup::{Backup, Origin, ShardFile, series};
 use hapax_server::text::times::utc;
@@ -90,8 +90,10 @@ impl BackupArgs {
             Err(error) => bail!("{} is incomplete: {error:#}", dir.display()),
         };
         let held = held(&session, &shards, map.founded_shards()).await;
-        let lags =
-            Lags { at_ms: session.wall_ms(), held_ms: held.iter().map(|it| (it.shard, it.ms)).collect() };
+        let lags = ClockLags {
+            at_ms: session.wall_ms(),
+            held_ms: held.iter().map(|it| (it.shard, it.ms)).collect(),
+        };
         copies.look_again(&session).await;
         let client_addrs = session.client().table().nodes.iter().map(|it| it.client_addr.clone()).collect();
         let manifest = backup
@@ -143,7 +145,7 @@ impl Held {
 /// a listing shows; a shard that gives none counts as held.
 async fn held(session: &Session, shards: &[ShardFile], founded: u32) -> Vec<Held> {
     // The clock is read after the log time is known, so that a slow answer hides no lag.
-    let held_ms = |now: LogTime| Lag::between(now, WallTime(session.wall_ms())).held_ms();
+    let held_ms = |now: LogTime| ClockLag::between(now, WallTime(session.wall_ms())).held_ms();
     let of_shard = async |file: &ShardFile| {
         let saved = Some(LogTime(file.log_time_ms)).filter(|time| held_ms(*time).is_some())?;
         let shard = file.slice(founded).map_or(file.shard, |slice| slice.to_request(founded));

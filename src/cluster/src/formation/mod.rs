@@ -18,14 +18,14 @@ mod search;
 use crate::founding::exchange::{self, ANSWER_TIMEOUT};
 use crate::peer_state::PeerState;
 use futures_util::future::join_all;
-use hapax_core::past::SharedTenants;
+use hapax_core::cluster_history::SharedTenants;
 use hapax_core::{Blob, META_SHARD};
 use hapax_raft::base::atomic_file::AtomicFileError;
+use hapax_raft::base::cluster_history;
 use hapax_raft::base::config::NodeConfig;
 use hapax_raft::base::current_map;
 use hapax_raft::base::current_map::MapFileError;
 use hapax_raft::base::layout::{self, Layout, LayoutError};
-use hapax_raft::base::past;
 use hapax_raft::base::security::Stream;
 use hapax_raft::founding_record::record::Record;
 use hapax_raft::transport::connection::{dial, request};
@@ -258,7 +258,7 @@ fn save_shared_tenants(
 
     let shared =
         region.peers.iter().flat_map(|(name, peer)| peer.tenants.iter().map(|it| (name.clone(), it.clone())));
-    past::save_founded(disk, dir, SharedTenants::founded(shared))
+    cluster_history::save_founded(disk, dir, SharedTenants::founded(shared))
 }
 
 /// Goes on with the map of the data directory, or a newer one.

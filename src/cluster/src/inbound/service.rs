@@ -19,7 +19,7 @@ use hapax_raft::shard::consensus::choose_leader::gathering_node;
 use hapax_raft::shard::consensus::convert::to_position;
 use hapax_raft::shard::consensus::dispute::DISPUTED;
 use hapax_raft::shard::consensus::snapshot_out::{Ends, SnapshotError, write_snapshot};
-use hapax_raft::shard::tasks::{compare_digests, confirm_leadership, past_exchange, scrub};
+use hapax_raft::shard::tasks::{cluster_history_exchange, compare_digests, confirm_leadership, scrub};
 use hapax_raft::status;
 use hapax_raft::transport::boot_check::Guest;
 use hapax_raft::transport::connection::{next_frame, write_out};
@@ -235,7 +235,9 @@ async fn take_request(
                 async move { replies.send(rpc, scrub::answer(&replicas, ask).await) },
             ));
         }
-        PeerBody::PastAsk(ask) => replies.send(rpc, past_exchange::answer(replicas.context(), &ask)),
+        PeerBody::ClusterHistoryAsk(ask) => {
+            replies.send(rpc, cluster_history_exchange::answer(replicas.context(), &ask))
+        }
         PeerBody::SitesAsk(ask) => {
             replies.send(rpc, moved_nodes::answer(replicas.context(), guest.node, ask))
         }

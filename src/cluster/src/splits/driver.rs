@@ -1,10 +1,10 @@
 //! Takes the steps of one attempt, on the leader of its parent.
 //!
 //! Contract: each step is decided from the states of both groups, so a driver can end between any two lines. What it remembers
-//! only serves progress: how long to hold calls, and since when it has waited.
+//! only serves progress: how long to pause calls, and since when it has waited.
 
 use super::estimate::Estimate;
-use super::hold::Hold;
+use super::pause::Pause;
 use super::{child, conditions, records};
 use hapax_core::WallTime;
 use hapax_core::split::{Attempt, Child, Next, Order, Scan, SplitStep, SplitVerb, WaitsFor};
@@ -42,7 +42,7 @@ pub(super) struct Driver {
     child_records: u64,
     silent_since: Option<Instant>,
     unforked_since: Option<Instant>,
-    hold: Hold,
+    pause: Pause,
     estimate: Estimate,
 }
 
@@ -55,7 +55,7 @@ impl Driver {
             child_records: 0,
             silent_since: None,
             unforked_since: None,
-            hold: Hold::default(),
+            pause: Pause::default(),
             estimate: Estimate::default(),
         }
     }
@@ -104,7 +104,7 @@ impl Driver {
             SplitStep::Fill(fill) if fill.to.scan != Scan::Ended => is_page = fill.to.scan != fill.from.scan,
             SplitStep::Fill(fill) if fill.to.is_refill() || fill.to.index + CLOSE_ENTRIES_MAX < applied => {}
             SplitStep::Fill(_) | SplitStep::Seal(_) => {
-                self.router.hold(self.attempt, self.hold.until(Instant::now()))
+                self.router.pause(self.attempt, self.pause.until(Instant::now()))
             }
             // P14: the order must be from a map that knows of the child's last recovery.
             SplitStep::Resume(until) if !self.is_child_as_in_map(*until) => {
@@ -147,11 +147,11 @@ impl Driver {
             return Ok(());
         }
 
-        let held_since = self.hold.began().filter(|_| matches!(verb.step, SplitStep::Open(_)));
+        let paused_since = self.pause.began().filter(|_| matches!(verb.step, SplitStep::Open(_)));
         self.ask_child(Some(verb.step)).await?;
         let mut figures = self.router.context().splits.lock();
         figures.copied += rows;
-        figures.pause_max = figures.pause_max.max(held_since.map(|at| at.elapsed()).unwrap_or_default());
+        figures.pause_max = figures.pause_max.max(paused_since.map(|at| at.elapsed()).unwrap_or_default());
         Ok(())
     }
 

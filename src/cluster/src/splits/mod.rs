@@ -4,7 +4,7 @@ pub mod child;
 mod conditions;
 mod driver;
 mod estimate;
-mod hold;
+mod pause;
 
 use driver::Driver;
 use hapax_core::split::Attempt;

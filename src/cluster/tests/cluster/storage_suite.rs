@@ -8,7 +8,7 @@ use hapax_host::stop::StopFlag;
 use hapax_raft::base::codec::decode_membership;
 use hapax_raft::base::observe::{Anomaly, Observer};
 use hapax_raft::base::types::{Entry, Payload, Proposal, Types, log_id};
-use hapax_raft::log_time::held_file::HeldFile;
+use hapax_raft::log_time::clock_lag_file::ClockLagFile;
 use hapax_raft::shard::consensus::log_store::LogStore;
 use hapax_raft::shard::consensus::state::{AppliedState, ReplicaState};
 use hapax_raft::shard::consensus::state_machine::StateMachine;
@@ -138,7 +138,7 @@ fn shard(records: &RecordStore) -> ReplicaState {
     disk.create_dir("/node".as_ref()).unwrap();
     ReplicaState {
         founded_shards: 1,
-        held: Arc::new(HeldFile::open(Arc::new(disk), "/node".as_ref())),
+        clock_lags: Arc::new(ClockLagFile::open(Arc::new(disk), "/node".as_ref())),
         routes: Default::default(),
         seeded: None,
         map: watch::channel(Arc::new(Map::founded(ClusterId([1; 16]), 1, &[], &[]))).1,

@@ -10,7 +10,7 @@ use crate::outcome::OutcomeClass;
 use crate::record::{History, Matching, OpenCause, Record, State};
 use crate::reply::{Exists, Reply};
 use crate::time::LogTime;
-use crate::time_conversion::Lag;
+use crate::time_conversion::ClockLag;
 use crate::transition::{Transition, VerbInput};
 use std::cmp::Ordering;
 
@@ -24,7 +24,7 @@ pub(crate) fn apply(import: &Import, input: &VerbInput<'_>) -> Transition {
 
 impl Import {
     /// Moves a record from the wall clock back to a log time that is held, if it would otherwise count as in the future.
-    pub fn allow_for(&mut self, lag: Lag) {
+    pub fn allow_for(&mut self, lag: ClockLag) {
         let ahead_ms = self.record.state.since().left_at(lag.now);
         if ahead_ms > AHEAD_MAX_MS / 2 {
             self.record = earlier(self.record.clone(), ahead_ms.min(lag.ms));

@@ -5,6 +5,7 @@
 mod access;
 mod bytes;
 mod claim_table;
+mod clock_lag;
 mod deadlines;
 mod doubt;
 mod entries;
@@ -14,7 +15,6 @@ mod forget_table;
 mod golden;
 mod history;
 mod imports;
-mod lag;
 mod late_retries;
 mod lost_log;
 mod missing_ids;

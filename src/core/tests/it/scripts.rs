@@ -19,7 +19,7 @@ use hapax_core::portable::{
 use hapax_core::regions::{Closing, Gap, KnownGaps, Losses, Prefix, RegionVerb, ShardRoutes};
 use hapax_core::request::ImportAsk;
 use hapax_core::{
-    Blob, Dated, Forms, Label, Lag, LogTime, Outcome, OutcomeClass, Policy, Portable, Principal, ReadAt,
+    Blob, ClockLag, Dated, Forms, Label, LogTime, Outcome, OutcomeClass, Policy, Portable, Principal, ReadAt,
     ReadRights, Reason, Reply, Revision, Revisions, ShardState, Token, Trace, apply_entry, read_get,
     read_verb,
 };
@@ -118,7 +118,7 @@ impl Script {
                 claim.gaps =
                     Some(Box::new(KnownGaps { retention_max_ms: self.policy.retention_max_ms, ..known }));
             }
-            Verb::Import(import) => import.allow_for(Lag { now: LogTime(self.now), ms: self.lag_ms }),
+            Verb::Import(import) => import.allow_for(ClockLag { now: LogTime(self.now), ms: self.lag_ms }),
             _ => {}
         }
         let batch = Batch { time: LogTime(self.now), commands: vec![command] };

@@ -3,6 +3,7 @@
 pub mod atomic_file;
 pub mod call;
 pub mod client_usage;
+pub mod cluster_history;
 pub mod codec;
 pub mod config;
 pub mod current_map;
@@ -10,7 +11,6 @@ pub mod grant_event;
 pub mod layout;
 pub mod observe;
 pub mod own_replicas;
-pub mod past;
 pub mod policies;
 pub mod read_permits;
 pub mod routes;

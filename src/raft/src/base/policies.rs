@@ -1,6 +1,6 @@
 //! The policies that this node applies: those of its map, or those of its configuration until the map has any.
 
-use hapax_core::past::Memories;
+use hapax_core::cluster_history::Memories;
 use hapax_core::quota::QuotaLimits;
 use hapax_core::{Policies, PolicyTable};
 use hapax_wire::map::{Map, MapError};

@@ -12,7 +12,7 @@ mod owner;
 mod shared_tenants;
 
 use crate::base::call::{Call, Caller};
-use crate::base::past::KnownPast;
+use crate::base::cluster_history::KnownHistory;
 use crate::base::policies::ActivePolicies;
 use crate::shard::context::Context;
 use crate::shard::replica::Replica;
@@ -65,8 +65,8 @@ pub struct Router {
     /// Counts how often a node that was asked for a shard did not lead it. Selects the node to ask next.
     turn: AtomicUsize,
     forwarding: forward::Queues,
-    /// Until when the calls for the slice of each child are held.
-    held_until: Mutex<HashMap<u32, Instant>>,
+    /// Until when the calls for the slice of each child are paused.
+    paused_until: Mutex<HashMap<u32, Instant>>,
     /// Where callers over HTTP are served best.
     pub http_hint: http_hint::HttpHint,
     /// The slots for exports of shards.
@@ -103,7 +103,7 @@ impl Router {
             named: Mutex::default(),
             turn: AtomicUsize::new(0),
             forwarding: forward::Queues::default(),
-            held_until: Mutex::default(),
+            paused_until: Mutex::default(),
             http_hint: http_hint::HttpHint::default(),
             exports,
             other_regions: OnceLock::new(),
@@ -185,7 +185,7 @@ impl Router {
         let mut remote: HashMap<NodeId, Vec<Call>> = HashMap::new();
         let (commanded, grants) = (commanded(&calls), rules.access.grants(caller.principal()));
         // Once for all calls, so that none of them takes a lock for it.
-        let (policies, known) = (self.context().map.policies(), self.context().past.now());
+        let (policies, known) = (self.context().map.policies(), self.context().cluster_history.now());
         let is_stopped = self.context().founding.is_stopped();
         // A call that has come from a peer or a region is refused by its shard instead.
         let routes =
@@ -259,7 +259,7 @@ impl Router {
         (shard, reads): (u32, ReadRights),
         call: Call,
         caller: &Arc<Caller>,
-        (policies, known): (&Arc<ActivePolicies>, &KnownPast),
+        (policies, known): (&Arc<ActivePolicies>, &KnownHistory),
     ) -> Option<QueuedCall> {
         let arrived = Instant::now();
         let deadline = arrived + Duration::from_millis(u64::from(call.deadline_ms));
@@ -335,7 +335,7 @@ impl Router {
         &self,
         shard: u32,
         command: &mut Command,
-        (policies, known): (&Arc<ActivePolicies>, &KnownPast),
+        (policies, known): (&Arc<ActivePolicies>, &KnownHistory),
     ) {
         let replica = || self.replicas.of(shard);
         match &mut command.verb {

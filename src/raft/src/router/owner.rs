@@ -21,11 +21,11 @@ impl Router {
     }
 
     /// Keeps the calls for the child's slice from this node's replica of the parent, until this time.
-    pub fn hold(&self, attempt: Attempt, until: Instant) {
-        self.held_until.lock().insert(attempt.child().shard(), until);
+    pub fn pause(&self, attempt: Attempt, until: Instant) {
+        self.paused_until.lock().insert(attempt.child().shard(), until);
     }
 
-    /// The shard for an address that an attempt is moving; `None` while its calls are held.
+    /// The shard for an address that an attempt is moving; `None` while its calls are paused.
     pub(super) fn during(&self, attempt: Attempt, turn: Option<Turn>) -> Option<u32> {
         let child = attempt.child().shard();
         let is_open = self.replicas.of(child).is_some_and(|replica| {
@@ -39,11 +39,11 @@ impl Router {
             return Some(child);
         }
 
-        (!self.is_held(attempt)).then_some(attempt.parent().shard())
+        (!self.is_paused(attempt)).then_some(attempt.parent().shard())
     }
 
     /// Whether the changes of an attempt's slice are kept from this node's replica of the parent now.
     pub fn is_held(&self, attempt: Attempt) -> bool {
-        self.held_until.lock().get(&attempt.child().shard()).is_some_and(|until| Instant::now() < *until)
+        self.paused_until.lock().get(&attempt.child().shard()).is_some_and(|until| Instant::now() < *until)
     }
 }

@@ -1,15 +1,15 @@
 //! State shared by all replicas of a node.
 
+use crate::base::cluster_history::ClusterHistoryFile;
 use crate::base::config::NodeConfig;
 use crate::base::current_map::CurrentMap;
 use crate::base::observe::Observer;
-use crate::base::past::PastFile;
 use crate::base::read_permits::ReadPermits;
 use crate::base::split_progress::SplitWatch;
 use crate::boot_record::BootRecords;
 use crate::founding_record::keeper::Keeper;
 use crate::log_time::clock_file::ClockFile;
-use crate::log_time::held_file::HeldFile;
+use crate::log_time::clock_lag_file::ClockLagFile;
 use crate::log_time::readings::Readings;
 use crate::shard::consensus::halts::Halts;
 use crate::shard::health::Health;
@@ -54,7 +54,7 @@ pub struct Context {
     /// The shards' log times, which outlive replicas and the process.
     pub clocks: Arc<ClockFile>,
     /// How far those were behind the wall clocks.
-    pub held: Arc<HeldFile>,
+    pub clock_lags: Arc<ClockLagFile>,
     /// Calls of this node that wait for another caller's claim to end.
     pub waiters: Arc<AtomicUsize>,
     /// Decides when the shards that this node leads propose their entries.
@@ -75,8 +75,8 @@ pub struct Context {
     pub observer: Arc<dyn Observer>,
     /// The newest map of the cluster that this node has.
     pub map: CurrentMap,
-    /// What this node knows of the cluster's past.
-    pub past: PastFile,
+    /// What this node knows of the cluster's history.
+    pub cluster_history: ClusterHistoryFile,
     /// The routes, as the replicas of this node have applied them.
     pub routes: Arc<crate::base::routes::NodeRoutes>,
     /// How far the splits that this node drives have come.

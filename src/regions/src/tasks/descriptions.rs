@@ -9,7 +9,7 @@ use crate::refusals::{unavailable, unexpected_reply};
 use crate::register::Register;
 use crate::rules::{Entry, Event, Phase};
 use hapax_core::{Policies, Refusal};
-use hapax_raft::shard::tasks::past_exchange;
+use hapax_raft::shard::tasks::cluster_history_exchange;
 use hapax_wire::map::PackedPolicies;
 use hapax_wire::region::Description;
 use std::collections::BTreeSet;
@@ -139,9 +139,14 @@ pub(super) async fn learn_memories(coordinator: &Coordinator, entry: &Entry) -> 
 
     let now = region.now().after(route.settings.max_skew_ms);
     let end = is_home.then(|| theirs.gap(route.settings.max_skew_ms).end);
-    let past = &region.context().past;
-    let is_news = past.change(|known| known.hear_region(&description.remembered, &route.prefix, now, end));
-    let saved = if is_news { past_exchange::spread(region.context()).await } else { past.save().await };
+    let cluster_history = &region.context().cluster_history;
+    let is_news =
+        cluster_history.change(|known| known.hear_region(&description.remembered, &route.prefix, now, end));
+    let saved = if is_news {
+        cluster_history_exchange::spread(region.context()).await
+    } else {
+        cluster_history.save().await
+    };
     saved.map_err(|error| unavailable(format!("the file `past` could not be saved: {error}")))
 }
 

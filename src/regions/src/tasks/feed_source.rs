@@ -11,8 +11,8 @@ use crate::rules::fork::{self, Fork};
 use hapax_core::regions::{Losses, RegionVerb, ShardRoute, Side};
 use hapax_core::split::{self, ShardSplit, Slice};
 use hapax_core::{
-    Address, Batch, Command, ErrorCode, Lag, LogTime, META_SHARD, Record, Refusal, Token, Verb, WallTime,
-    protect,
+    Address, Batch, ClockLag, Command, ErrorCode, LogTime, META_SHARD, Record, Refusal, Token, Verb,
+    WallTime, protect,
 };
 use hapax_raft::base::codec::decode_payload;
 use hapax_raft::base::types::Payload;
@@ -184,7 +184,7 @@ struct Source {
     state: Arc<ReplicaState>,
     log: GroupLog,
     meta: AppliedMeta,
-    lag: Lag,
+    lag: ClockLag,
     route: ShardRoute,
     seeded: WallTime,
     /// The addresses that the feed is for.

@@ -9,7 +9,7 @@ use crate::rules::{Entry, Phase};
 use futures_util::future::join_all;
 use hapax_core::regions::Prefix;
 use hapax_core::{ErrorCode, Refusal};
-use hapax_raft::shard::tasks::past_exchange;
+use hapax_raft::shard::tasks::cluster_history_exchange;
 use hapax_wire::region::Memberships;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,12 +25,14 @@ pub(crate) async fn ask_regions(region: Arc<LocalRegion>) {
 }
 
 async fn ask(region: &LocalRegion, name: &str) {
-    let past = &region.context().past;
-    let mut news = past.subscribe();
+    let cluster_history = &region.context().cluster_history;
+    let mut news = cluster_history.subscribe();
     let mut has_failed = false;
     // A node that joins hears of it later.
     while news
-        .wait_for(|it| it.past.shared.held().any(|held| held.region == name && !held.is_named))
+        .wait_for(|it| {
+            it.cluster_history.shared.blocked().any(|blocked| blocked.region == name && !blocked.is_named)
+        })
         .await
         .is_ok()
     {
@@ -38,14 +40,17 @@ async fn ask(region: &LocalRegion, name: &str) {
         match links.votes.routes(VOTE_TIMEOUT).await {
             Ok(Memberships { present, former }) => {
                 let routes = [present, former].concat();
-                for route in routes.iter().filter(|route| !past.now().past.shared.is_freed(route)) {
+                for route in routes
+                    .iter()
+                    .filter(|route| !cluster_history.now().cluster_history.shared.is_freed(route))
+                {
                     tracing::warn!(
                         region = name,
                         %route,
                         "a route names this new cluster, or did so: it refuses those tenants until it joins a route for them"
                     );
                 }
-                past.change(|known| known.past.shared.answer(name, routes));
+                cluster_history.change(|known| known.cluster_history.shared.answer(name, routes));
             }
             Err(refusal) => {
                 if !std::mem::replace(&mut has_failed, true) {
@@ -80,23 +85,23 @@ pub(crate) async fn routes_of(coordinator: &Coordinator, name: &str) -> Result<M
 
 /// Frees the tenants of each route that all shards have: their tables decide from then on. Until it is enrolled, it may be taken back.
 pub(crate) fn free_routed(coordinator: &Coordinator) {
-    let past = &coordinator.region.context().past;
+    let cluster_history = &coordinator.region.context().cluster_history;
     for entry in coordinator.committed().entries() {
         let route = entry.route();
         if entry.vote().is_enrolled
-            && past.now().past.shared.holds_under(&route.prefix)
+            && cluster_history.now().cluster_history.shared.blocks_under(&route.prefix)
             && coordinator.is_in_all_shards(route.id)
         {
-            past.change(|known| known.past.shared.free(&route.prefix));
+            cluster_history.change(|known| known.cluster_history.shared.free(&route.prefix));
         }
     }
 }
 
-/// Frees tenants without a route, on an operator's word; returns whether this cluster has ever held them.
+/// Frees tenants without a route, on an operator's word; returns whether this cluster has ever blocked them.
 pub(super) async fn free(region: &LocalRegion, prefix: &Prefix) -> Result<bool, Refusal> {
     let context = region.context();
-    let known = context.past.now();
-    if !known.past.shared.holds_under(prefix) && !known.past.shared.is_freed(prefix) {
+    let known = context.cluster_history.now();
+    if !known.cluster_history.shared.blocks_under(prefix) && !known.cluster_history.shared.is_freed(prefix) {
         return Ok(false);
     }
 
@@ -112,9 +117,9 @@ pub(super) async fn free(region: &LocalRegion, prefix: &Prefix) -> Result<bool, 
         }
     }
 
-    context.past.change(|known| known.past.shared.free(prefix));
+    context.cluster_history.change(|known| known.cluster_history.shared.free(prefix));
     let unsaved = |error| {
         Refusal::indefinite(ErrorCode::Unavailable, format!("the file `past` could not be saved: {error}"))
     };
-    past_exchange::spread(context).await.map(|()| true).map_err(unsaved)
+    cluster_history_exchange::spread(context).await.map(|()| true).map_err(unsaved)
 }

@@ -115,12 +115,13 @@ pub(super) fn counts(coordinator: &Coordinator, id: u64) -> Option<(u64, u64)> {
 /// Adds the tenants that this node refuses although the status has no route for them.
 pub(crate) fn with_refused(region: &LocalRegion, mut status: RegionStatus) -> RegionStatus {
     let context = region.context();
-    let (known, table) = (context.past.now(), context.routes.applied.table());
-    let held = known.past.shared.held().filter(|it| region.links(it.region).is_some() || it.is_named);
-    let held = held.filter(|_| region.config().is_some()).map(|it| (it.prefix, it.to_string()));
+    let (known, table) = (context.cluster_history.now(), context.routes.applied.table());
+    let blocked =
+        known.cluster_history.shared.blocked().filter(|it| region.links(it.region).is_some() || it.is_named);
+    let blocked = blocked.filter(|_| region.config().is_some()).map(|it| (it.prefix, it.to_string()));
     let retired = table.iter().flat_map(|table| &table.routes).filter(|it| it.duty == Duty::Retired);
 
-    for (prefix, why) in held.chain(retired.map(|it| (&it.route.prefix, it.refusal().text))) {
+    for (prefix, why) in blocked.chain(retired.map(|it| (&it.route.prefix, it.refusal().text))) {
         let is_shown = status.routes.iter().any(|it| it.route == *prefix)
             || status.refused.iter().any(|it| it.prefix == *prefix);
         if !is_shown {

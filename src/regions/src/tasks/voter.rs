@@ -35,7 +35,15 @@ pub(crate) async fn answer(
             return Err(removed_by_force());
         }
         let unknown = || {
-            let advice = if coordinator.region.context().past.now().past.shared.holds_under(&prefix) {
+            let advice = if coordinator
+                .region
+                .context()
+                .cluster_history
+                .now()
+                .cluster_history
+                .shared
+                .blocks_under(&prefix)
+            {
                 "It was founded again, and refuses those tenants: remove the route and add it again"
             } else {
                 "If it was wiped, it grants those keys by itself: keep callers away from it"

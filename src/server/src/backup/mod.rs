@@ -6,13 +6,14 @@
 //!
 //! The files' slices have each address exactly once. They need not fit the map, since shards may split while they are saved.
 
-pub mod lags;
+pub mod clock_lags;
 pub mod parallel;
 pub mod routes;
 pub mod series;
 
 use crate::text::sha256;
 use anyhow::{Context as _, bail, ensure};
+use clock_lags::ClockLags;
 use hapax_core::WallTime;
 use hapax_core::split::Slice;
 use hapax_store::disk::{Disk as _, RealDisk, read_file, replace_file};
@@ -20,7 +21,6 @@ use hapax_store::records::SnapshotReader;
 use hapax_store::records::snapshot::CHUNK_BYTES_MAX;
 use hapax_wire::founding::FoundingId;
 use hapax_wire::map::{MAP_BYTES_MAX, Map};
-use lags::Lags;
 use routes::RouteCopy;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -54,7 +54,7 @@ pub struct Manifest {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub routes: Vec<RouteCopy>,
     #[serde(default)]
-    lags: Lags,
+    lags: ClockLags,
     /// Where clients reached the nodes. A restore checks that none of them still answers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub client_addrs: Vec<String>,
@@ -211,7 +211,7 @@ impl Backup {
         began_ms: u64,
         shards: Vec<ShardFile>,
         routes: Vec<RouteCopy>,
-        lags: Lags,
+        lags: ClockLags,
     ) -> anyhow::Result<Manifest> {
         let bytes = map.to_bytes()?;
         replace_file(&RealDisk, &self.0.join(MAP), &bytes)?;

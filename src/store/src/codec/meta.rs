@@ -1,7 +1,7 @@
 //! The applied position of a shard's records: `[version: u8][crc32c: u32][fields]`, and then its routes if it ever had any.
 //! A shard that has taken part in a split always has its routes, and then the state of that split.
 
-use super::{CodecError, decode_plain, encode_plain, seal, unseal, unsealed};
+use super::{CodecError, decode_plain, encode_plain, set_checksum, verify_checksum, with_blank_prefix};
 use crate::log::LogPosition;
 use bincode::{Decode, Encode};
 use bytes::Bytes;
@@ -47,7 +47,7 @@ struct Fields {
 /// Encodes `meta` for storage under `key`.
 #[must_use]
 pub fn encode_meta(meta: &AppliedMeta, key: &[u8]) -> Vec<u8> {
-    let mut out = unsealed(64 + meta.membership.len());
+    let mut out = with_blank_prefix(64 + meta.membership.len());
     let fields = Fields {
         position: meta.position.map(|position| (position.term, position.index)),
         time: meta.time,
@@ -62,7 +62,7 @@ pub fn encode_meta(meta: &AppliedMeta, key: &[u8]) -> Vec<u8> {
     } else if meta.routes != ShardRoutes::default() {
         encode_plain(&meta.routes, &mut out);
     }
-    seal(&mut out, key);
+    set_checksum(&mut out, key);
     out
 }
 
@@ -71,7 +71,7 @@ pub fn encode_meta(meta: &AppliedMeta, key: &[u8]) -> Vec<u8> {
 /// # Errors
 /// [`CodecError`] if any bit has changed, or if another version wrote it.
 pub fn decode_meta(bytes: &[u8], key: &[u8]) -> Result<AppliedMeta, CodecError> {
-    let body = unseal(bytes, key, WHAT)?;
+    let body = verify_checksum(bytes, key, WHAT)?;
     let without_routes = decode_plain(body, WHAT).map(|fields| (fields, ShardRoutes::default()));
     let (fields, routes, split) = match without_routes.or_else(|_| decode_plain(body, WHAT)) {
         Ok((fields, routes)) => (fields, routes, ShardSplit::default()),

@@ -100,24 +100,24 @@ impl bincode::enc::write::Writer for Appender<'_> {
     }
 }
 
-/// The size of a sealed value's prefix: version byte and checksum.
-const SEAL_BYTES: usize = 5;
+/// The size of a stored value's prefix: version byte and checksum.
+const PREFIX_BYTES: usize = 5;
 
-/// The prefix of a value before it is sealed: the version byte, and space for the checksum.
-const UNSEALED: [u8; SEAL_BYTES] = [VERSION, 0, 0, 0, 0];
+/// The prefix of a value before it has its checksum: the version byte, and space for the checksum.
+const BLANK_PREFIX: [u8; PREFIX_BYTES] = [VERSION, 0, 0, 0, 0];
 
-/// Starts a value that will be sealed.
-fn unsealed(capacity: usize) -> Vec<u8> {
-    let mut out = Vec::with_capacity(SEAL_BYTES + capacity);
-    out.extend_from_slice(&UNSEALED);
+/// Starts a value that will get a checksum.
+fn with_blank_prefix(capacity: usize) -> Vec<u8> {
+    let mut out = Vec::with_capacity(PREFIX_BYTES + capacity);
+    out.extend_from_slice(&BLANK_PREFIX);
     out
 }
 
 /// Fills in the checksum. It covers the version byte, everything after the checksum, and the `key` under which
 /// the value is stored, so a value found under another key is rejected.
-fn seal(out: &mut [u8], key: &[u8]) {
+fn set_checksum(out: &mut [u8], key: &[u8]) {
     let sum = checksum(out, key);
-    out[1..SEAL_BYTES].copy_from_slice(&sum.to_le_bytes());
+    out[1..PREFIX_BYTES].copy_from_slice(&sum.to_le_bytes());
 }
 
 /// Verifies checksum and version, and returns the bytes after them.
@@ -125,16 +125,20 @@ fn seal(out: &mut [u8], key: &[u8]) {
 /// The checksum is verified first and covers the version byte. A flipped bit in that byte is thus damage, which may be
 /// repaired from a peer, while an intact value of another version is valid data that must not be touched. Every version
 /// must therefore keep its checksum in this position.
-fn unseal<'a>(bytes: &'a [u8], key: &[u8], what: &'static str) -> Result<&'a [u8], CodecError> {
-    match unseal_any(bytes, key, what)? {
+fn verify_checksum<'a>(bytes: &'a [u8], key: &[u8], what: &'static str) -> Result<&'a [u8], CodecError> {
+    match verify_checksum_any(bytes, key, what)? {
         (VERSION, body) => Ok(body),
         (found, _) => Err(CodecError::Version { what, found }),
     }
 }
 
 /// Verifies the checksum, and returns the version and the bytes after both.
-fn unseal_any<'a>(bytes: &'a [u8], key: &[u8], what: &'static str) -> Result<(u8, &'a [u8]), CodecError> {
-    let Some((head, body)) = bytes.split_first_chunk::<SEAL_BYTES>() else {
+fn verify_checksum_any<'a>(
+    bytes: &'a [u8],
+    key: &[u8],
+    what: &'static str,
+) -> Result<(u8, &'a [u8]), CodecError> {
+    let Some((head, body)) = bytes.split_first_chunk::<PREFIX_BYTES>() else {
         return Err(CodecError::Short(what));
     };
     let [found, sum @ ..] = *head;
@@ -147,37 +151,37 @@ fn unseal_any<'a>(bytes: &'a [u8], key: &[u8], what: &'static str) -> Result<(u8
 fn checksum(bytes: &[u8], key: &[u8]) -> u32 {
     let sum = crc32c::crc32c(key);
     let sum = crc32c::crc32c_append(sum, &bytes[..1]);
-    crc32c::crc32c_append(sum, &bytes[SEAL_BYTES..])
+    crc32c::crc32c_append(sum, &bytes[PREFIX_BYTES..])
 }
 
-/// Encodes a value as a sealed row: `[version: u8][crc32c: u32][value]`.
-pub(crate) fn encode_sealed(value: &impl Encode, key: &[u8]) -> Vec<u8> {
-    let mut out = unsealed(0);
+/// Encodes a value as a row with a checksum: `[version: u8][crc32c: u32][value]`.
+pub(crate) fn encode_checksummed(value: &impl Encode, key: &[u8]) -> Vec<u8> {
+    let mut out = with_blank_prefix(0);
     encode_plain(value, &mut out);
-    seal(&mut out, key);
+    set_checksum(&mut out, key);
     out
 }
 
 /// Decodes such a row. Its size has no limit of its own, because the checksum shows that this code wrote it.
-pub(crate) fn decode_sealed<T: Decode<()>>(
+pub(crate) fn decode_checksummed<T: Decode<()>>(
     bytes: &[u8],
     key: &[u8],
     what: &'static str,
 ) -> Result<T, CodecError> {
-    let body = unseal(bytes, key, what)?;
+    let body = verify_checksum(bytes, key, what)?;
     match bincode::decode_from_slice(body, CONFIG.with_no_limit()) {
         Ok((value, used)) if used == body.len() => Ok(value),
         _ => Err(CodecError::Undecodable(what)),
     }
 }
 
-/// Encodes numbers as a sealed row: `[version: u8][crc32c: u32][u64]…`, little-endian.
+/// Encodes numbers as a row with a checksum: `[version: u8][crc32c: u32][u64]…`, little-endian.
 pub(crate) fn encode_numbers(numbers: &[u64], key: &[u8]) -> Vec<u8> {
-    let mut out = unsealed(numbers.len() * 8);
+    let mut out = with_blank_prefix(numbers.len() * 8);
     for number in numbers {
         out.extend_from_slice(&number.to_le_bytes());
     }
-    seal(&mut out, key);
+    set_checksum(&mut out, key);
     out
 }
 
@@ -187,7 +191,7 @@ pub(crate) fn decode_all_numbers(
     key: &[u8],
     what: &'static str,
 ) -> Result<Vec<u64>, CodecError> {
-    let (numbers, rest) = unseal(bytes, key, what)?.as_chunks::<8>();
+    let (numbers, rest) = verify_checksum(bytes, key, what)?.as_chunks::<8>();
     if !rest.is_empty() {
         return Err(CodecError::Undecodable(what));
     }
@@ -204,7 +208,7 @@ pub(crate) fn decode_numbers<const N: usize>(
     numbers.try_into().map_err(|_| CodecError::Undecodable(what))
 }
 
-/// Encodes one number as a sealed row.
+/// Encodes one number as a row with a checksum.
 pub(crate) fn encode_number(number: u64, key: &[u8]) -> Vec<u8> {
     encode_numbers(&[number], key)
 }

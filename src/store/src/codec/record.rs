@@ -8,7 +8,8 @@
 //! address has no record, whatever an older window says.
 
 use super::{
-    CodecError, SEAL_BYTES, UNSEALED, VERSION, decode_plain, encode_plain, packed, seal, unseal_any,
+    BLANK_PREFIX, CodecError, PREFIX_BYTES, VERSION, decode_plain, encode_plain, packed, set_checksum,
+    verify_checksum_any,
 };
 use hapax_core::{Address, LogTime, Record, State};
 
@@ -43,27 +44,27 @@ impl RowForm {
     /// Like [`RowForm::encode`], replacing the contents of `out`.
     pub(crate) fn encode_into(self, canonical: &[u8], record: &Record, out: &mut Vec<u8>) {
         out.clear();
-        out.extend_from_slice(&UNSEALED);
+        out.extend_from_slice(&BLANK_PREFIX);
         if self == Self::Packed && packed::encode(record, out) {
             out[0] = PACKED_VERSION;
         } else {
             out.extend_from_slice(&review_at(record).0.to_le_bytes());
             encode_plain(record, out);
         }
-        seal(out, canonical);
+        set_checksum(out, canonical);
     }
 }
 
 /// The value that says that the address with this canonical encoding has no record.
-pub(crate) fn tombstone(canonical: &[u8]) -> [u8; SEAL_BYTES] {
+pub(crate) fn tombstone(canonical: &[u8]) -> [u8; PREFIX_BYTES] {
     let mut out = [PACKED_VERSION, 0, 0, 0, 0];
-    seal(&mut out, canonical);
+    set_checksum(&mut out, canonical);
     out
 }
 
 /// Whether a value is the intact tombstone of that address.
 pub(crate) fn is_tombstone(canonical: &[u8], value: &[u8]) -> bool {
-    value.len() == SEAL_BYTES && *value == tombstone(canonical)
+    value.len() == PREFIX_BYTES && *value == tombstone(canonical)
 }
 
 /// Encodes the plain value for `record` at `address`.
@@ -77,7 +78,7 @@ pub fn encode_record(address: &Address, record: &Record) -> Vec<u8> {
 /// # Errors
 /// [`CodecError`] if any bit has changed, or if another version wrote it.
 pub fn decode_record(canonical: &[u8], value: &[u8]) -> Result<Record, CodecError> {
-    match unseal_any(value, canonical, WHAT)? {
+    match verify_checksum_any(value, canonical, WHAT)? {
         (VERSION, body) => {
             let (_, record) = body.split_first_chunk::<8>().ok_or(CodecError::Short(WHAT))?;
             decode_plain(record, WHAT)
@@ -90,7 +91,7 @@ pub fn decode_record(canonical: &[u8], value: &[u8]) -> Result<Record, CodecErro
 /// The log time before which the stored record needs no review. It is read without verifying the checksum: callers must
 /// decode the whole value before acting on it.
 pub(crate) fn peek_review_at(value: &[u8]) -> Option<LogTime> {
-    let body = value.get(SEAL_BYTES..)?;
+    let body = value.get(PREFIX_BYTES..)?;
     match RowForm::of(value) {
         RowForm::Plain => body.first_chunk().map(|time| LogTime(u64::from_le_bytes(*time))),
         RowForm::Packed => packed::peek_end(body),

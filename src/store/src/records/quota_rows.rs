@@ -42,7 +42,7 @@ impl StoredQuotas {
     pub(super) fn load(view: &dyn EngineView, batch: u64) -> Result<Self, StoreError> {
         let Some(mark) = view.get(keys::QUOTAS)? else { return Ok(Self::default()) };
         let stale = Self { quotas: None, has_stale_rows: true };
-        let mut quotas = match codec::decode_sealed::<Mark>(&mark, keys::QUOTAS, WHAT) {
+        let mut quotas = match codec::decode_checksummed::<Mark>(&mark, keys::QUOTAS, WHAT) {
             Ok((marked, now, up_to)) if marked == batch => {
                 Quotas::stored(LogTime(now), up_to.map_or(Covered::All, Covered::UpTo))
             }
@@ -80,7 +80,7 @@ impl QuotaChanges {
         if let Some(mark) = &self.mark {
             rows.insert(
                 Bytes::from_static(keys::QUOTAS),
-                Some(codec::encode_sealed(mark, keys::QUOTAS).into()),
+                Some(codec::encode_checksummed(mark, keys::QUOTAS).into()),
             );
         }
         rows.into_iter().collect()
@@ -99,8 +99,8 @@ fn encode(section: &Section) -> BatchRow {
         Counted::Records => 1,
     };
     let key = [keys::QUOTAS, &[kind], &section.number.to_be_bytes(), &section.scope].concat();
-    let value =
-        (section.counts != [0; SECTION_SLOTS]).then(|| codec::encode_sealed(&section.counts, &key).into());
+    let value = (section.counts != [0; SECTION_SLOTS])
+        .then(|| codec::encode_checksummed(&section.counts, &key).into());
     (key.into(), value)
 }
 
@@ -111,6 +111,6 @@ fn decode(key: &[u8], value: &[u8]) -> Option<Section> {
         _ => return None,
     };
     let (number, scope) = rest.split_first_chunk()?;
-    let counts = codec::decode_sealed(value, key, WHAT).ok()?;
+    let counts = codec::decode_checksummed(value, key, WHAT).ok()?;
     Some(Section { scope: scope.into(), counted, number: u64::from_be_bytes(*number), counts })
 }

@@ -1,8 +1,8 @@
 //! Frames between nodes: a request id and one of the bodies.
 
+use super::cluster_history::{ClusterHistoryAsk, ClusterHistoryReply};
 use super::content::{ContentAsk, ContentReply};
 use super::http::{HttpAsk, HttpReply};
-use super::past::{PastAsk, PastReply};
 use super::routes::{RoutesAsk, RoutesReply};
 use super::sites::{SitesAsk, SitesReply};
 use super::split::{SplitAsk, SplitReply};
@@ -191,9 +191,9 @@ bodies! {
     /// Where the others are.
     SitesReply,
     /// What the node knows of the cluster's past.
-    PastAsk,
+    ClusterHistoryAsk,
     /// What the peer knows of it.
-    PastReply,
+    ClusterHistoryReply,
     /// A step for the child of a split.
     SplitAsk,
     /// The state of that child.

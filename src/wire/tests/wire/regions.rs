@@ -1,8 +1,8 @@
 //! The samples of regions: messages on the region port, requests about routes between nodes, and policies for gaps.
 
 use crate::samples::{Sample, address, answer, call, outcome, refusal};
+use hapax_core::cluster_history::{ClusterHistory, Memories, SharedTenants};
 use hapax_core::command::{Claim, FORMAT};
-use hapax_core::past::{Memories, Past, SharedTenants};
 use hapax_core::policy::{FirstSentRule, OnGap, PolicyRule};
 use hapax_core::record::{InDoubt, State};
 use hapax_core::regions::orders::{
@@ -23,7 +23,9 @@ use hapax_wire::map::{Change, Map, PackedPolicies};
 use hapax_wire::peer::routes::{
     Chore, Conflict, ConflictsAsk, FeedPull, RoutesAsk, RoutesReply, ShardFacts, Sweep, Task,
 };
-use hapax_wire::peer::{PastAsk, PastReply, PeerBody, PeerFrame, SplitAsk, SplitReply, SplitTask};
+use hapax_wire::peer::{
+    ClusterHistoryAsk, ClusterHistoryReply, PeerBody, PeerFrame, SplitAsk, SplitReply, SplitTask,
+};
 use hapax_wire::region::{
     Ballot, Cursor, Description, FeedBatch, FeedEnd, Join, Memberships, Pull, RegionAsk, RegionCall,
     RegionHello, RegionReply, RegionRequest, RegionResponse, Report, RequestBody, RouteRequest, Scan,
@@ -54,8 +56,8 @@ pub(crate) fn all() -> Vec<(String, Sample)> {
     all.extend(responses().into_iter().map(response));
     all.extend(tasks().into_iter().map(ask));
     all.extend(results().into_iter().map(reply));
-    all.push(peer("peer_past_ask".to_owned(), PastAsk(past().into()).into()));
-    all.push(peer("peer_past_reply".to_owned(), PastReply(Box::default()).into()));
+    all.push(peer("peer_past_ask".to_owned(), ClusterHistoryAsk(cluster_history().into()).into()));
+    all.push(peer("peer_past_reply".to_owned(), ClusterHistoryReply(Box::default()).into()));
 
     let attempt = Attempt::new(Slice::new(1, 3).unwrap(), 7).unwrap();
     all.push(peer(
@@ -242,22 +244,24 @@ fn table_of_format_4() -> Arc<RouteTable> {
 }
 
 /// With a memory that has grown, and each kind of shared tenant.
-fn past() -> Past {
-    let mut past = Past::default();
+fn cluster_history() -> ClusterHistory {
+    let mut cluster_history = ClusterHistory::default();
     for memory_ms in [1_000, 5_000] {
         let mut table = policies(Policy::default(), Policy { memory_ms, ..Policy::default() });
         table.rules[0].operation = Some("pay".into());
-        past.remembered.replace(&Memories::of(&Policies::new(&table).unwrap()), TIME.as_wall_time());
+        cluster_history
+            .remembered
+            .replace(&Memories::of(&Policies::new(&table).unwrap()), TIME.as_wall_time());
     }
-    past.shared = SharedTenants::founded([("us".to_owned(), Prefix::ALL)]);
-    past.shared.answer("us", vec![prefix()]);
-    past.shared.free(&Prefix::new("beta").unwrap());
-    past
+    cluster_history.shared = SharedTenants::founded([("us".to_owned(), Prefix::ALL)]);
+    cluster_history.shared.answer("us", vec![prefix()]);
+    cluster_history.shared.free(&Prefix::new("beta").unwrap());
+    cluster_history
 }
 
 fn description() -> Description {
     let policies = PackedPolicies::pack(&PolicyTable::default()).ok();
-    Description { format: 4, policies, remembered: past().remembered }
+    Description { format: 4, policies, remembered: cluster_history().remembered }
 }
 
 fn cursor_with_entry() -> Cursor {

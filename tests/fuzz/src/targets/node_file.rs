@@ -43,7 +43,7 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
     let stored = StoredMembership::new(Some(set_at), joint.clone());
     let mut marks = vec![0; 5];
     [3u64, 7, 0, 1, 4].iter().for_each(|number| marks.extend_from_slice(&number.to_le_bytes()));
-    super::stored::seal(&mut marks, b"marks");
+    super::stored::set_checksum(&mut marks, b"marks");
     vec![
         file(0, "identity"),
         file(1, "layout"),
@@ -82,7 +82,7 @@ pub(super) fn repair(input: &mut [u8]) {
             let sum = crc32c::crc32c(&bytes[13..]);
             bytes[9..13].copy_from_slice(&sum.to_le_bytes());
         }
-        Some(2) if bytes.len() >= 5 => super::stored::seal(bytes, b"marks"),
+        Some(2) if bytes.len() >= 5 => super::stored::set_checksum(bytes, b"marks"),
         _ => {}
     }
 }
@@ -141,13 +141,13 @@ fn marks(bytes: &[u8]) -> bool {
 
 /// Whether these are marks, of five numbers each, the first of which is a shard.
 fn holds_marks(bytes: &[u8]) -> bool {
-    let mut sealed = bytes.to_vec();
+    let mut checksummed = bytes.to_vec();
     if bytes.len() < 5 {
         return false;
     }
-    super::stored::seal(&mut sealed, b"marks");
+    super::stored::set_checksum(&mut checksummed, b"marks");
     let (marks, rest) = bytes[5..].as_chunks::<40>();
-    sealed == bytes && rest.is_empty() && marks.iter().all(|mark| mark[4..8] == [0; 4])
+    checksummed == bytes && rest.is_empty() && marks.iter().all(|mark| mark[4..8] == [0; 4])
 }
 
 fn vote(bytes: &[u8]) -> bool {

@@ -63,16 +63,16 @@ pub(super) fn snapshot_open(input: &[u8]) -> usize {
     let original = STREAMS.with(|streams| streams[number].clone());
     let other = STREAMS.with(|streams| streams[1 - number % 2].clone());
     let mut stream = original.clone();
-    let mut sealed = false;
+    let mut checksummed = false;
     for _ in 0..DAMAGES_MAX {
         if script.is_over() {
             break;
         }
         let kind = script.byte() % 9;
-        sealed |= damage(&mut stream, &other, kind, &mut script);
+        checksummed |= damage(&mut stream, &other, kind, &mut script);
     }
-    if sealed {
-        seal(&mut stream);
+    if checksummed {
+        set_checksum(&mut stream);
     }
     let store = TARGET.take().unwrap_or_else(target);
     let before = contents(&store.shard);
@@ -88,7 +88,7 @@ pub(super) fn snapshot_open(input: &[u8]) -> usize {
         Ok(()) => {
             // Chunk by chunk, one stream may have become the other.
             let is_whole = stream == original || stream == other;
-            assert!(is_whole || sealed, "a damaged snapshot was installed");
+            assert!(is_whole || checksummed, "a damaged snapshot was installed");
             let again: Vec<Bytes> =
                 store.shard.view().unwrap().chunks().map(|chunk| chunk.expect("a readable shard")).collect();
             let _readable = contents(&store.shard);
@@ -127,7 +127,7 @@ fn damage(stream: &mut Vec<Bytes>, other: &[Bytes], kind: u8, script: &mut Scrip
         5 => edit(&mut stream[at], script),
         6 => {
             edit(&mut stream[at], script);
-            seal_chunk(&mut stream[at]);
+            set_chunk_checksum(&mut stream[at]);
         }
         _ => {
             // Anywhere but in the frame, whose fields are made to fit anyway.
@@ -158,7 +158,7 @@ fn edit(chunk: &mut Bytes, script: &mut Script<'_>) {
 }
 
 /// Makes a chunk's checksum fit.
-fn seal_chunk(chunk: &mut Bytes) {
+fn set_chunk_checksum(chunk: &mut Bytes) {
     let mut bytes = chunk.to_vec();
     if bytes.len() >= FRAME_BYTES {
         let sum = crc32c::crc32c_append(crc32c::crc32c(&bytes[..10]), &bytes[FRAME_BYTES..]);
@@ -168,7 +168,7 @@ fn seal_chunk(chunk: &mut Bytes) {
 }
 
 /// Makes numbers, checksums and totals fit, as a sender with a fault of its own would.
-fn seal(stream: &mut [Bytes]) {
+fn set_checksum(stream: &mut [Bytes]) {
     let Some((end, before)) = stream.split_last_mut() else { return };
     let mut sums = Xxh3::new();
     let (mut rows, mut content, mut time) = (0u64, 0u128, LogTime(0));
@@ -203,10 +203,10 @@ fn frame(chunk: &mut Bytes, number: u32) {
     }
     if number == 0 && bytes.len() >= FRAME_BYTES + 5 {
         // The header has a checksum of its own.
-        super::stored::seal(&mut bytes[FRAME_BYTES..], b"snapshot");
+        super::stored::set_checksum(&mut bytes[FRAME_BYTES..], b"snapshot");
     }
     *chunk = bytes.into();
-    seal_chunk(chunk);
+    set_chunk_checksum(chunk);
 }
 
 fn header_time(body: &[u8]) -> Option<LogTime> {
@@ -218,7 +218,7 @@ fn decode(key: &[u8], record: &[u8]) -> Option<(Address, Record)> {
     let address = Address::from_canonical(key).ok()?;
     let mut value = vec![1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
     value.extend_from_slice(record);
-    super::stored::seal(&mut value, key);
+    super::stored::set_checksum(&mut value, key);
     Some((address, decode_record(key, &value).ok()?))
 }
 

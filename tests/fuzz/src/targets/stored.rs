@@ -36,32 +36,32 @@ pub(super) fn stored_value(input: &[u8]) -> usize {
         4 => record(2, rest),
         1 => meta(rest),
         2 => batch(rest),
-        _ => unsealed(rest),
+        _ => unchecksummed(rest),
     };
     usize::from(taken.is_some())
 }
 
 /// Puts a version and the checksum in front of what stands at the fifth byte and behind.
-pub(super) fn seal(value: &mut [u8], place: &[u8]) {
-    seal_as(1, value, place);
+pub(super) fn set_checksum(value: &mut [u8], place: &[u8]) {
+    set_checksum_as(1, value, place);
 }
 
-fn seal_as(version: u8, value: &mut [u8], place: &[u8]) {
+fn set_checksum_as(version: u8, value: &mut [u8], place: &[u8]) {
     value[0] = version;
     let sum = crc32c::crc32c_append(crc32c::crc32c_append(crc32c::crc32c(place), &value[..1]), &value[5..]);
     value[1..5].copy_from_slice(&sum.to_le_bytes());
 }
 
-fn sealed(body: &[u8], place: &[u8]) -> Vec<u8> {
+fn checksummed(body: &[u8], place: &[u8]) -> Vec<u8> {
     let mut value = [&[0; 5], body].concat();
-    seal(&mut value, place);
+    set_checksum(&mut value, place);
     value
 }
 
 fn record(version: u8, body: &[u8]) -> Option<()> {
     let address = super::samples::address(5);
     let mut value = [&[0; 5], body].concat();
-    seal_as(version, &mut value, address.canonical());
+    set_checksum_as(version, &mut value, address.canonical());
     let record = decode_record(address.canonical(), &value).ok()?;
     let packed = RowForm::Packed.encode(address.canonical(), &record);
     assert_eq!(decode_record(address.canonical(), &packed).as_ref(), Ok(&record));
@@ -88,7 +88,7 @@ fn look(record: &Record) {
 }
 
 fn meta(body: &[u8]) -> Option<()> {
-    let decoded = decode_meta(&sealed(body, PLACE), PLACE);
+    let decoded = decode_meta(&checksummed(body, PLACE), PLACE);
     let meta = decoded.ok()?;
     assert_eq!(decode_meta(&encode_meta(&meta, PLACE), PLACE).as_ref(), Ok(&meta));
     Some(())
@@ -104,7 +104,7 @@ fn batch(body: &[u8]) -> Option<()> {
 }
 
 /// Without a checksum that fits, nothing is taken.
-fn unsealed(value: &[u8]) -> Option<()> {
+fn unchecksummed(value: &[u8]) -> Option<()> {
     let address = super::samples::address(5);
     assert!(decode_record(address.canonical(), value).is_err());
     assert!(decode_meta(value, PLACE).is_err());

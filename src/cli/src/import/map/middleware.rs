@@ -5,7 +5,7 @@ use anyhow::{anyhow, ensure};
 use clap::{ArgGroup, Args};
 use hapax_client::http_rules::{DEFAULT_OPERATION, KeyPlaces, Options};
 use hapax_core::Tenant;
-use hapax_server::gateway::past::PastRoutes;
+use hapax_server::gateway::imported::ImportedRoutes;
 
 /// The value of `--key-from` for a key that the application finds.
 const FUNCTION: &str = "function";
@@ -62,7 +62,7 @@ pub(super) struct Middleware {
 }
 
 /// The route that the options describe.
-pub(super) fn routes(meaning: &Meaning, tenant: &str) -> anyhow::Result<PastRoutes> {
+pub(super) fn routes(meaning: &Meaning, tenant: &str) -> anyhow::Result<ImportedRoutes> {
     let it = &meaning.middleware;
     ensure!(
         !tenant.contains('{'),
@@ -99,7 +99,7 @@ pub(super) fn routes(meaning: &Meaning, tenant: &str) -> anyhow::Result<PastRout
         shed_within_ms: None,
         strict: it.strict.or(Some(true)),
     };
-    PastRoutes::of_middleware(tenant, &options, has_key_function)
+    ImportedRoutes::of_middleware(tenant, &options, has_key_function)
         .map_err(|(name, why)| anyhow!("--{}: {why}", name.replace('_', "-")))
 }
 

@@ -28,7 +28,7 @@ use hapax_core::{
     Tenant, limits,
 };
 use hapax_server::gateway::GatewayConfig;
-use hapax_server::gateway::past::PastRoute;
+use hapax_server::gateway::imported::ImportedRoute;
 use hapax_server::text::times::span;
 use hapax_server::text::values;
 use states::{Ending, States};
@@ -229,7 +229,7 @@ impl Mapping {
     fn fate(
         &self,
         values: Values<'_>,
-        route: Option<&PastRoute>,
+        route: Option<&ImportedRoute>,
         stated: Option<OutcomeClass>,
     ) -> Result<Option<Fate>, Fault> {
         let class = stated.unwrap_or(OutcomeClass::Success);

@@ -8,13 +8,13 @@ use anyhow::Context as _;
 use hapax_client::http_rules;
 use hapax_core::{Address, Forms, Metadata, Operation, OutcomeClass, Payload};
 use hapax_server::gateway::GatewayConfig;
-use hapax_server::gateway::past::{PastRequest, PastRoute, PastRoutes};
+use hapax_server::gateway::imported::{ImportedRequest, ImportedRoute, ImportedRoutes};
 use std::time::Duration;
 
 /// Where a row has its request.
 #[derive(Debug)]
 pub(super) struct Requests {
-    routes: PastRoutes,
+    routes: ImportedRoutes,
     /// What a middleware's function `caller` returns.
     caller: Option<Template>,
     line: Template,
@@ -29,7 +29,7 @@ impl Requests {
         config: &GatewayConfig,
         columns: &mut Columns,
     ) -> anyhow::Result<Self> {
-        Self::new(meaning, PastRoutes::new(config)?, columns)
+        Self::new(meaning, ImportedRoutes::new(config)?, columns)
     }
 
     pub(super) fn of_middleware(
@@ -40,7 +40,7 @@ impl Requests {
         Self::new(meaning, middleware::routes(meaning, tenant)?, columns)
     }
 
-    fn new(meaning: &Meaning, routes: PastRoutes, columns: &mut Columns) -> anyhow::Result<Self> {
+    fn new(meaning: &Meaning, routes: ImportedRoutes, columns: &mut Columns) -> anyhow::Result<Self> {
         let mut named = |option, text: Option<&str>| {
             text.map(|it| Template::parse_or_column(option, it, columns)).transpose()
         };
@@ -59,10 +59,13 @@ impl Requests {
     }
 
     /// The route, the address and, if the row has what they need, the forms of its request.
-    pub(super) fn identify(&self, values: Values<'_>) -> Result<(&PastRoute, Address, Option<Forms>), Fault> {
+    pub(super) fn identify(
+        &self,
+        values: Values<'_>,
+    ) -> Result<(&ImportedRoute, Address, Option<Forms>), Fault> {
         let line = self.line.text(values)?;
         let blame = |why: String| bad(why).of("the request", &line);
-        let request = PastRequest::new(&line, &self.headers.of(values)?).map_err(blame)?;
+        let request = ImportedRequest::new(&line, &self.headers.of(values)?).map_err(blame)?;
         let request = match &self.caller {
             Some(caller) => request.of_caller(&caller.bytes(values)?).map_err(blame)?,
             None => request,
@@ -98,7 +101,7 @@ impl Requests {
 
 /// What the gateway would have stored. The status decides unless an ending is `stated`; `None` if a retry would run.
 pub(super) fn fate(
-    route: &PastRoute,
+    route: &ImportedRoute,
     stated: Option<OutcomeClass>,
     (result, metadata): (Option<Vec<u8>>, Metadata),
 ) -> Result<Option<Fate>, Fault> {

@@ -283,7 +283,7 @@ impl RaftLogStorage<Types> for LogStore {
     {
         let entries: Vec<Entry> = entries.into_iter().collect();
         self.note_log_time(&entries);
-        self.shard.held.ensure_saved(self.shard.shard)?;
+        self.shard.clock_lags.ensure_saved(self.shard.shard)?;
         let entries: Vec<_> = entries.iter().map(to_stored).collect();
         let (appends, last) = (self.shard.appends.clone(), entries.last().map_or(0, |entry| entry.index));
         appends.note_appended(last, Instant::now());

@@ -6,7 +6,7 @@ use crate::base::observe::Observer;
 use crate::base::read_permits::ShardReadPermits;
 use crate::base::routes::{AppliedRoutes, NodeRoutes};
 use crate::base::types::StoredMembership;
-use crate::log_time::held_file::HeldFile;
+use crate::log_time::clock_lag_file::ClockLagFile;
 use crate::log_time::readings::Readings;
 use crate::log_time::stamp::ShardClock;
 use crate::shard::consensus::counted_calls::CountedCalls;
@@ -22,8 +22,8 @@ use hapax_core::regions::{Gap, KnownGaps, Losses, ShardRoutes};
 use hapax_core::seen_doubt::GapsOver;
 use hapax_core::split::ShardSplit;
 use hapax_core::{
-    Address, Ahead, Change, Command, Lag, LogTime, Record, Reply, ShardState, State, Step, Verb, WallTime,
-    protect,
+    Address, Ahead, Change, ClockLag, Command, LogTime, Record, Reply, ShardState, State, Step, Verb,
+    WallTime, protect,
 };
 use hapax_host::env::Env;
 use hapax_host::stop::StopFlag;
@@ -85,7 +85,7 @@ pub struct ReplicaState {
     /// Log time as this node knows it. It outlives the replica.
     pub clock: Arc<Mutex<ShardClock>>,
     /// Where the lag of that time outlives a reboot.
-    pub held: Arc<HeldFile>,
+    pub clock_lags: Arc<ClockLagFile>,
     /// The wall clocks of all nodes.
     pub readings: Arc<Mutex<Readings>>,
     /// Set while this replica leads and may propose.
@@ -156,8 +156,8 @@ impl ReplicaState {
 
     /// How far log time is behind the median wall clock, or without one behind this node's; absent until the clock is set.
     #[must_use]
-    pub fn lag(&self) -> Option<Lag> {
-        self.times().map(|(now, wall)| Lag::between(now, wall))
+    pub fn lag(&self) -> Option<ClockLag> {
+        self.times().map(|(now, wall)| ClockLag::between(now, wall))
     }
 
     /// How far it is ahead of that clock.
@@ -186,16 +186,16 @@ impl ReplicaState {
 
     /// Saves the lag for a cold start; may wait for the disk. This node's clock alone does not lower it.
     pub fn note_lag(&self) {
-        let least_ms = if self.median_wall_ms().is_some() { 0 } else { self.held.lag_ms(self.shard) };
+        let least_ms = if self.median_wall_ms().is_some() { 0 } else { self.clock_lags.lag_ms(self.shard) };
         if let Some(lag) = self.lag().filter(|lag| lag.ms >= least_ms) {
-            self.held.note(self.shard, lag.ms);
+            self.clock_lags.note(self.shard, lag.ms);
         }
     }
 
     /// Saves that a child which is not open may have any lag; may wait for the disk. `Open` gives it that of its parent, and it
     /// answers at once.
     pub fn note_unknown_lag(&self) {
-        self.held.note(self.shard, u64::MAX);
+        self.clock_lags.note(self.shard, u64::MAX);
     }
 
     /// Updates the clock with a time from a leader, and logs when it is the first one. A new leader's lag is saved before any of

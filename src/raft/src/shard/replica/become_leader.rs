@@ -24,7 +24,7 @@ use crate::shard::consensus::state_machine::RaftGroup;
 use crate::shard::consensus::voters::Voters;
 use crate::shard::context::Context;
 use futures_util::future::join_all;
-use hapax_core::{Lag, LogTime};
+use hapax_core::{ClockLag, LogTime};
 use hapax_host::stop::Stopping;
 use hapax_store::log::LogPosition;
 use hapax_wire::ids::ReplicaId;
@@ -211,7 +211,7 @@ async fn set_clock(
         shard.clock.lock().cold_start(last, median, boot_ms)
     } else if may_jump(context, placement, shard, &voters, &answers, read_ms) {
         // A smaller lag is not noted, so there may have been one.
-        let lag_ms = shard.held.lag_ms(placement.shard).max(Lag::HELD_MIN_MS);
+        let lag_ms = shard.clock_lags.lag_ms(placement.shard).max(ClockLag::HELD_MIN_MS);
         shard.clock.lock().cold_start(last, median.saturating_sub(lag_ms), boot_ms)
     } else {
         shard.clock.lock().hold(last, boot_ms)

@@ -157,7 +157,7 @@ pub fn shard(context: &Context, placement: &Placement, opened: &Opened) -> Repli
         records: Arc::clone(&opened.records),
         applied: parking_lot::Mutex::new(applied),
         clock,
-        held: Arc::clone(&context.held),
+        clock_lags: Arc::clone(&context.clock_lags),
         readings: Arc::clone(&context.readings),
         lead: watch::Sender::new(None),
         elections: Arc::new(ElectionGate::new(Arc::clone(&context.health.pace))),

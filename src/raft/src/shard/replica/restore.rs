@@ -11,7 +11,9 @@ use crate::base::codec;
 use crate::base::types::{Membership, Payload, Proposal, StoredMembership, Vote, log_id};
 use hapax_core::regions::{RegionVerb, RouteTable};
 use hapax_core::split::{Attempt, Place, ShardSplit, Slice, SplitVerb};
-use hapax_core::{Address, Lag, LogTime, Record, Records as _, ShardState, State, Token, Verb, WallTime};
+use hapax_core::{
+    Address, ClockLag, LogTime, Record, Records as _, ShardState, State, Token, Verb, WallTime,
+};
 use hapax_host::env::blocking;
 use hapax_store::codec::batch::decode_batch;
 use hapax_store::log::{GroupId, GroupLog, Log, LogEntry, LogError, LogPosition};
@@ -130,7 +132,7 @@ impl SeedWriter {
     ///
     /// # Errors
     /// [`SeedError`].
-    pub async fn undo_lag(&mut self, lag: Lag) -> Result<(), SeedError> {
+    pub async fn undo_lag(&mut self, lag: ClockLag) -> Result<(), SeedError> {
         let mut after = None;
         loop {
             after = blocking(|| self.move_page(after.as_deref(), lag))?;
@@ -142,7 +144,7 @@ impl SeedWriter {
     }
 
     /// Returns where the next page begins.
-    fn move_page(&self, after: Option<&[u8]>, lag: Lag) -> Result<Option<Vec<u8>>, StoreError> {
+    fn move_page(&self, after: Option<&[u8]>, lag: ClockLag) -> Result<Option<Vec<u8>>, StoreError> {
         let (page, meta) = self.records.scan_page(&[Vec::new()], after, MOVED)?;
         let mut changes = self.records.begin();
         for (address, record) in page.rows {

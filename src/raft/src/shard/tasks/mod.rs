@@ -2,12 +2,12 @@
 
 pub mod boot_exchange;
 pub mod clock_poll;
+pub mod cluster_history_exchange;
 pub mod compare_digests;
 pub mod confirm_leadership;
 pub mod count_quotas;
 pub mod health_watch;
 pub mod heartbeats;
-pub mod past_exchange;
 pub mod readiness;
 pub mod renew_files;
 pub mod scrub;

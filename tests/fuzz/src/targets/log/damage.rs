@@ -159,7 +159,7 @@ impl BadDisk<'_> {
                 field.copy_from_slice(&value);
             }
             if spot.offset + spot.header_bytes() <= bytes.len() {
-                spot.seal(bytes);
+                spot.set_checksum(bytes);
             }
         });
     }

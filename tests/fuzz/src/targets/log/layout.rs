@@ -38,7 +38,7 @@ impl Spot {
     }
 
     /// Makes the checksums fit what stands here now.
-    pub(super) fn seal(&self, bytes: &mut [u8]) {
+    pub(super) fn set_checksum(&self, bytes: &mut [u8]) {
         let at = self.offset;
         if self.kind.is_none() {
             for end in SEGMENT_SUMS {

@@ -41,12 +41,13 @@ impl Fuse {
             self.0.fingerprints.iter().flat_map(|fingerprint| fingerprint.to_le_bytes()).collect();
         let stored: Stored =
             (seed, [segment_length, segment_length_mask, segment_count_length], fingerprints);
-        codec::encode_sealed(&stored, &table_checksum.to_le_bytes())
+        codec::encode_checksummed(&stored, &table_checksum.to_le_bytes())
     }
 
     /// `None` if the bytes are damaged, or belong to another table.
     pub(super) fn decode(bytes: &[u8], table_checksum: u128) -> Option<Self> {
-        let stored: Stored = codec::decode_sealed(bytes, &table_checksum.to_le_bytes(), "a filter").ok()?;
+        let stored: Stored =
+            codec::decode_checksummed(bytes, &table_checksum.to_le_bytes(), "a filter").ok()?;
         let (seed, [segment_length, segment_length_mask, segment_count_length], fingerprints) = stored;
         let descriptor = Descriptor { seed, segment_length, segment_length_mask, segment_count_length };
         let fingerprints = fingerprints.as_chunks().0.iter().map(|pair| u16::from_le_bytes(*pair)).collect();

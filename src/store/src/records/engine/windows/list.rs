@@ -48,11 +48,11 @@ pub(super) struct Entry {
 
 impl List {
     pub(super) fn row(&self) -> (Bytes, Option<Bytes>) {
-        (Bytes::from_static(keys::WINDOWS), Some(codec::encode_sealed(self, keys::WINDOWS).into()))
+        (Bytes::from_static(keys::WINDOWS), Some(codec::encode_checksummed(self, keys::WINDOWS).into()))
     }
 
     pub(super) fn decode(value: &[u8]) -> Result<Self, CodecError> {
-        codec::decode_sealed(value, keys::WINDOWS, "the list of windows")
+        codec::decode_checksummed(value, keys::WINDOWS, "the list of windows")
     }
 
     pub(super) fn entries(&self) -> impl Iterator<Item = &Entry> {

@@ -1,11 +1,11 @@
-//! What this node knows of its cluster's [past](hapax_core::past), and the file that keeps it.
+//! What this node knows of its cluster's [history](hapax_core::cluster_history), and the file that keeps it.
 //!
 //! Contract: what it hears counts at once, and is saved soon after. What a kill loses, it hears again. The file has the memories in
 //! force, so a start with another configuration finds what they were.
 
 use super::atomic_file::{AtomicFileError, Kind};
 use super::policies::ActivePolicies;
-use hapax_core::past::{Memories, Past, Remembered, SharedTenants};
+use hapax_core::cluster_history::{ClusterHistory, Memories, Remembered, SharedTenants};
 use hapax_core::regions::Prefix;
 use hapax_core::{Address, LogTime, WallTime};
 use hapax_host::env::aside;
@@ -20,18 +20,18 @@ const KIND: Kind = Kind { magic: b"HAPAXPA\n", version: 1 };
 
 /// Writes the file of a node that founds its cluster.
 pub fn save_founded(disk: &dyn Disk, dir: &Path, shared: SharedTenants) -> io::Result<()> {
-    KIND.save(disk, &dir.join(FILE_NAME), &Past { shared, ..Past::default() })
+    KIND.save(disk, &dir.join(FILE_NAME), &ClusterHistory { shared, ..ClusterHistory::default() })
 }
 
-/// The past, under the policies that it has last seen.
+/// The history, under the policies that it has last seen.
 #[derive(Clone, Debug)]
-pub struct KnownPast {
+pub struct KnownHistory {
     /// What the cluster has been through.
-    pub past: Past,
+    pub cluster_history: ClusterHistory,
     policies: Arc<ActivePolicies>,
 }
 
-impl KnownPast {
+impl KnownHistory {
     /// From when on a shorter memory than that of the `active` policies may have ended the record of a request.
     pub(crate) fn forgotten_at(
         &self,
@@ -39,7 +39,7 @@ impl KnownPast {
         first_sent: LogTime,
         active: &Arc<ActivePolicies>,
     ) -> Option<LogTime> {
-        let earlier = self.past.remembered.earlier.forgotten_at(address, first_sent);
+        let earlier = self.cluster_history.remembered.earlier.forgotten_at(address, first_sent);
         if Arc::ptr_eq(&self.policies, active) {
             return earlier;
         }
@@ -56,9 +56,14 @@ impl KnownPast {
     }
 
     /// Adds what another node of the cluster knows.
-    pub(crate) fn merge(&mut self, theirs: &Past, now: WallTime) {
-        self.past.remembered.merge(&theirs.remembered, &Prefix::ALL, (now, None), &self.policies.memories);
-        self.past.shared.merge(&theirs.shared);
+    pub(crate) fn merge(&mut self, theirs: &ClusterHistory, now: WallTime) {
+        self.cluster_history.remembered.merge(
+            &theirs.remembered,
+            &Prefix::ALL,
+            (now, None),
+            &self.policies.memories,
+        );
+        self.cluster_history.shared.merge(&theirs.shared);
     }
 
     /// Adds what another region remembers under a prefix. It has granted nothing after `end`, if that is known.
@@ -69,28 +74,28 @@ impl KnownPast {
         now: WallTime,
         end: Option<WallTime>,
     ) {
-        self.past.remembered.merge(theirs, prefix, (now, end), &self.policies.memories);
+        self.cluster_history.remembered.merge(theirs, prefix, (now, end), &self.policies.memories);
     }
 
     /// Notes the policies that are in force from `now` on.
     pub(crate) fn follow(&mut self, policies: Arc<ActivePolicies>, now: WallTime) {
         if !Arc::ptr_eq(&self.policies, &policies) {
-            self.past.remembered.replace(&policies.memories, now);
+            self.cluster_history.remembered.replace(&policies.memories, now);
             self.policies = policies;
         }
     }
 }
 
-/// The past of a running node.
-pub struct PastFile {
+/// The history of a running node.
+pub struct ClusterHistoryFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
-    known: watch::Sender<Arc<KnownPast>>,
+    known: watch::Sender<Arc<KnownHistory>>,
     /// What the file has; held while it is written.
-    saved: Arc<Mutex<Past>>,
+    saved: Arc<Mutex<ClusterHistory>>,
 }
 
-impl PastFile {
+impl ClusterHistoryFile {
     /// Reads the file, and notes the policies with which the node starts.
     pub fn open(
         disk: Arc<dyn Disk>,
@@ -99,34 +104,34 @@ impl PastFile {
         now: WallTime,
     ) -> Result<Self, AtomicFileError> {
         let path = dir.join(FILE_NAME);
-        let mut saved: Past = KIND.load(disk.as_ref(), &path)?.unwrap_or_default();
-        let mut past = saved.clone();
-        past.remembered.replace(&policies.memories, now);
+        let mut saved: ClusterHistory = KIND.load(disk.as_ref(), &path)?.unwrap_or_default();
+        let mut cluster_history = saved.clone();
+        cluster_history.remembered.replace(&policies.memories, now);
 
         // Before the first grant. A node starts on a full disk too, and then tries again.
-        if past != saved && KIND.save(disk.as_ref(), &path, &past).is_ok() {
-            saved = past.clone();
+        if cluster_history != saved && KIND.save(disk.as_ref(), &path, &cluster_history).is_ok() {
+            saved = cluster_history.clone();
         }
-        let known = watch::Sender::new(Arc::new(KnownPast { past, policies }));
+        let known = watch::Sender::new(Arc::new(KnownHistory { cluster_history, policies }));
         Ok(Self { disk, path, known, saved: Arc::new(Mutex::new(saved)) })
     }
 
     /// What is known now.
-    pub fn now(&self) -> Arc<KnownPast> {
+    pub fn now(&self) -> Arc<KnownHistory> {
         Arc::clone(&self.known.borrow())
     }
 
     /// What is known now, and each change of it.
-    pub fn subscribe(&self) -> watch::Receiver<Arc<KnownPast>> {
+    pub fn subscribe(&self) -> watch::Receiver<Arc<KnownHistory>> {
         self.known.subscribe()
     }
 
     /// Adds to what is known; returns whether that was news.
-    pub fn change(&self, change: impl FnOnce(&mut KnownPast)) -> bool {
+    pub fn change(&self, change: impl FnOnce(&mut KnownHistory)) -> bool {
         self.known.send_if_modified(|known| {
-            let mut changed = KnownPast::clone(known);
+            let mut changed = KnownHistory::clone(known);
             change(&mut changed);
-            let is_news = changed.past != known.past;
+            let is_news = changed.cluster_history != known.cluster_history;
             *known = Arc::new(changed);
             is_news
         })
@@ -136,15 +141,15 @@ impl PastFile {
     pub async fn save(&self) -> io::Result<()> {
         let mut saved = Arc::clone(&self.saved).lock_owned().await;
         let known = self.now();
-        if *saved == known.past {
+        if *saved == known.cluster_history {
             return Ok(());
         }
 
         // The write keeps the lock if the caller gives up, or it could replace a newer file.
         let (disk, path) = (Arc::clone(&self.disk), self.path.clone());
         let written = aside(move || {
-            KIND.save(disk.as_ref(), &path, &known.past)?;
-            saved.clone_from(&known.past);
+            KIND.save(disk.as_ref(), &path, &known.cluster_history)?;
+            saved.clone_from(&known.cluster_history);
             Ok(())
         });
         written.await.unwrap_or_else(|| Err(io::Error::other("writing the file `past` failed")))

@@ -2,11 +2,11 @@
 //!
 //! The newest deadlines of such a shard are dated in the past, so a cold start must stay as far behind. The file `clocks.held`
 //! exists only once a shard has been held or split. It may overstate a lag, so that it is seldom written. While it understates one
-//! because it cannot be written, the shard's log must not grow: see [`HeldFile::ensure_saved`].
+//! because it cannot be written, the shard's log must not grow: see [`ClockLagFile::ensure_saved`].
 
 use crate::base::atomic_file::Kind;
 use bincode::{Decode, Encode};
-use hapax_core::Lag;
+use hapax_core::ClockLag;
 use hapax_host::env::blocking;
 use hapax_store::disk::Disk;
 use parking_lot::Mutex;
@@ -21,31 +21,31 @@ const KIND: Kind = Kind { magic: b"HAPAXCH\n", version: 1 };
 const MARGIN_MS: u64 = 1_000;
 
 #[derive(Clone, Debug, Default, Encode, Decode)]
-struct Lags {
+struct ClockLags {
     by_shard_ms: BTreeMap<u32, u64>,
     /// The lag of all other shards: 0, or any once a file was unreadable.
     others_ms: u64,
 }
 
 /// The file, and what it has.
-pub struct HeldFile {
+pub struct ClockLagFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
-    saved: Mutex<Lags>,
+    saved: Mutex<ClockLags>,
     /// The lags that are greater than those in the file, since their write failed.
     unsaved_ms: Mutex<BTreeMap<u32, u64>>,
     /// Locked during a write. Whether the last one failed: only the first failure is logged.
     fails: Mutex<bool>,
 }
 
-impl HeldFile {
+impl ClockLagFile {
     /// Reads the file in `dir`.
     #[must_use]
     pub fn open(disk: Arc<dyn Disk>, dir: &Path) -> Self {
         let path = dir.join(FILE_NAME);
         let saved = KIND.load(disk.as_ref(), &path).unwrap_or_else(|error| {
             tracing::warn!(file = %path.display(), %error, "cannot read how far log time was held");
-            Some(Lags { others_ms: u64::MAX, ..Lags::default() })
+            Some(ClockLags { others_ms: u64::MAX, ..ClockLags::default() })
         });
         let saved = Mutex::new(saved.unwrap_or_default());
         Self { disk, path, saved, unsaved_ms: Mutex::default(), fails: Mutex::new(false) }
@@ -60,10 +60,13 @@ impl HeldFile {
 
     /// Notes the lag of a shard; may wait for the disk.
     pub fn note(&self, shard: u32, lag_ms: u64) {
-        let (fitting, noted_ms) = if lag_ms < Lag::HELD_MIN_MS {
+        let (fitting, noted_ms) = if lag_ms < ClockLag::HELD_MIN_MS {
             (0..=0, 0)
         } else {
-            (lag_ms..=lag_ms.saturating_add(lag_ms / 16 + Lag::HELD_MIN_MS), lag_ms.saturating_add(MARGIN_MS))
+            (
+                lag_ms..=lag_ms.saturating_add(lag_ms / 16 + ClockLag::HELD_MIN_MS),
+                lag_ms.saturating_add(MARGIN_MS),
+            )
         };
         if !fitting.contains(&self.lag_ms(shard)) {
             let _reported_by_ensure_saved = blocking(|| self.write(shard, noted_ms));
@@ -106,10 +109,10 @@ mod tests {
     use super::*;
     use hapax_store::disk::SimDisk;
 
-    fn disk() -> (SimDisk, impl Fn() -> HeldFile) {
+    fn disk() -> (SimDisk, impl Fn() -> ClockLagFile) {
         let disk = SimDisk::new();
         disk.create_dir(Path::new("/node")).unwrap();
-        (disk.clone(), move || HeldFile::open(Arc::new(disk.clone()), Path::new("/node")))
+        (disk.clone(), move || ClockLagFile::open(Arc::new(disk.clone()), Path::new("/node")))
     }
 
     #[test]

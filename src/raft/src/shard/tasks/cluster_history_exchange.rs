@@ -1,17 +1,17 @@
-//! Keeps this node's [past](crate::base::past) up to date with its policies, on disk, and known to its peers.
+//! Keeps this node's [history](crate::base::cluster_history) up to date with its policies, on disk, and known to its peers.
 //!
-//! It sends the past to a peer that connects, and to all when there is news. It asks a peer with other memories again and again,
+//! It sends the history to a peer that connects, and to all when there is news. It asks a peer with other memories again and again,
 //! since that grants under them for as long as it runs.
 
-use crate::base::past::KnownPast;
+use crate::base::cluster_history::KnownHistory;
 use crate::shard::context::Context;
 use crate::transport::link::PeerLink;
 use futures_util::future::{join, join_all};
 use hapax_core::WallTime;
-use hapax_core::past::Past;
+use hapax_core::cluster_history::ClusterHistory;
 use hapax_host::stop::Stopping;
 use hapax_wire::ids::NodeId;
-use hapax_wire::peer::{PastAsk, PastReply, PeerBody};
+use hapax_wire::peer::{ClusterHistoryAsk, ClusterHistoryReply, PeerBody};
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -35,11 +35,11 @@ pub async fn run(context: Arc<Context>, mut stop: Stopping) {
 
 /// Follows the policies, and saves what is known.
 async fn keep(context: &Context) {
-    let (mut maps, mut news) = (context.map.subscribe(), context.past.subscribe());
+    let (mut maps, mut news) = (context.map.subscribe(), context.cluster_history.subscribe());
     let mut has_failed = false;
     loop {
-        context.past.change(|known| known.follow(context.map.policies(), now(context)));
-        let saved = context.past.save().await;
+        context.cluster_history.change(|known| known.follow(context.map.policies(), now(context)));
+        let saved = context.cluster_history.save().await;
         if let (Err(error), false) = (&saved, has_failed) {
             tracing::error!(%error, "the file `past` could not be saved");
         }
@@ -54,17 +54,19 @@ async fn keep(context: &Context) {
 }
 
 async fn send_to_peers(context: &Context) {
-    let mut news = context.past.subscribe();
-    let mut sent: BTreeMap<NodeId, Arc<KnownPast>> = BTreeMap::new();
+    let mut news = context.cluster_history.subscribe();
+    let mut sent: BTreeMap<NodeId, Arc<KnownHistory>> = BTreeMap::new();
     loop {
         let known = Arc::clone(&news.borrow_and_update());
-        sent.retain(|peer, last| context.links.is_up(*peer) && last.past == known.past);
+        sent.retain(|peer, last| context.links.is_up(*peer) && last.cluster_history == known.cluster_history);
 
         let mut due = connected(context);
         due.retain(|link| !sent.contains_key(&link.peer()));
-        let replies = join_all(due.iter().map(|link| exchange(context, link, &known.past))).await;
+        let replies = join_all(due.iter().map(|link| exchange(context, link, &known.cluster_history))).await;
         for (link, theirs) in due.iter().zip(replies) {
-            if theirs.is_some_and(|theirs| theirs.remembered.in_force == known.past.remembered.in_force) {
+            if theirs
+                .is_some_and(|theirs| theirs.remembered.in_force == known.cluster_history.remembered.in_force)
+            {
                 sent.insert(link.peer(), Arc::clone(&known));
             }
         }
@@ -78,9 +80,9 @@ async fn send_to_peers(context: &Context) {
 
 /// Returns once what this node knows is on its disk, and each connected peer has heard it or had its time.
 pub async fn spread(context: &Context) -> io::Result<()> {
-    let (known, links) = (context.past.now(), connected(context));
-    let exchanges = join_all(links.iter().map(|link| exchange(context, link, &known.past)));
-    join(context.past.save(), exchanges).await.0
+    let (known, links) = (context.cluster_history.now(), connected(context));
+    let exchanges = join_all(links.iter().map(|link| exchange(context, link, &known.cluster_history)));
+    join(context.cluster_history.save(), exchanges).await.0
 }
 
 fn connected(context: &Context) -> Vec<Arc<PeerLink>> {
@@ -89,18 +91,18 @@ fn connected(context: &Context) -> Vec<Arc<PeerLink>> {
     links
 }
 
-async fn exchange(context: &Context, link: &PeerLink, own: &Past) -> Option<Box<Past>> {
-    let reply = link.ask(PastAsk(Box::new(own.clone())), ASK_BYTES, EXCHANGE_TIMEOUT).await.ok()?;
-    let PeerBody::PastReply(PastReply(theirs)) = reply else { return None };
-    context.past.change(|known| known.merge(&theirs, now(context)));
+async fn exchange(context: &Context, link: &PeerLink, own: &ClusterHistory) -> Option<Box<ClusterHistory>> {
+    let reply = link.ask(ClusterHistoryAsk(Box::new(own.clone())), ASK_BYTES, EXCHANGE_TIMEOUT).await.ok()?;
+    let PeerBody::ClusterHistoryReply(ClusterHistoryReply(theirs)) = reply else { return None };
+    context.cluster_history.change(|known| known.merge(&theirs, now(context)));
     Some(theirs)
 }
 
 /// Takes what a peer knows, and returns what this node does.
 #[must_use]
-pub fn answer(context: &Context, PastAsk(theirs): &PastAsk) -> PastReply {
-    context.past.change(|known| known.merge(theirs, now(context)));
-    PastReply(Box::new(context.past.now().past.clone()))
+pub fn answer(context: &Context, ClusterHistoryAsk(theirs): &ClusterHistoryAsk) -> ClusterHistoryReply {
+    context.cluster_history.change(|known| known.merge(theirs, now(context)));
+    ClusterHistoryReply(Box::new(context.cluster_history.now().cluster_history.clone()))
 }
 
 fn now(context: &Context) -> WallTime {

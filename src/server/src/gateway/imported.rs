@@ -22,14 +22,14 @@ use std::time::Duration;
 
 /// The routes of a gateway, or the one of a middleware, for requests of the past.
 #[derive(Debug)]
-pub struct PastRoutes {
+pub struct ImportedRoutes {
     tenant: String,
-    routes: Vec<PastRoute>,
+    routes: Vec<ImportedRoute>,
     is_middleware: bool,
 }
 
 /// One route of a gateway.
-pub struct PastRoute {
+pub struct ImportedRoute {
     /// `None` for a middleware, and for the requests that match no route of a gateway.
     target: Option<Target>,
     key: KeyRule,
@@ -44,13 +44,13 @@ pub struct PastRoute {
 
 /// What is known of a request.
 #[derive(Debug)]
-pub struct PastRequest {
+pub struct ImportedRequest {
     parts: Parts,
     /// What a middleware's function `caller` returned.
     caller: Option<HeaderValue>,
 }
 
-impl PastRoutes {
+impl ImportedRoutes {
     /// The routes of a configuration.
     ///
     /// # Errors
@@ -59,7 +59,7 @@ impl PastRoutes {
         let caller = |it| Caller::parse(it).map_err(|why| anyhow!("caller: {why}"));
         let mut routes = Vec::new();
         for route in &config.routes {
-            routes.push(PastRoute {
+            routes.push(ImportedRoute {
                 target: Some(Target::parse(&route.target).map_err(|why| anyhow!("route: match {why}"))?),
                 key: route.key,
                 operation: Operation::new(&*route.operation)?,
@@ -71,7 +71,7 @@ impl PastRoutes {
             });
         }
         if config.unmatched.is_none() || config.has_only_exemptions() {
-            routes.push(PastRoute {
+            routes.push(ImportedRoute {
                 target: None,
                 key: KeyRule::Optional,
                 operation: Operation::new(DEFAULT_OPERATION)?,
@@ -94,7 +94,7 @@ impl PastRoutes {
         options: &Options<'_>,
         has_key_function: bool,
     ) -> Result<Self, (&'static str, String)> {
-        let route = PastRoute {
+        let route = ImportedRoute {
             target: None,
             key: KeyRule::Optional,
             operation: Operation::new(options.operation).map_err(|it| ("operation", it.why.to_string()))?,
@@ -117,13 +117,13 @@ impl PastRoutes {
     /// The operations whose sender can resend an event later than a policy remembers it by default, and for how long.
     #[must_use]
     pub fn memories(&self) -> Vec<(Operation, Duration)> {
-        let memory = |route: &PastRoute| Some((route.operation.clone(), route.rules.retention()?));
+        let memory = |route: &ImportedRoute| Some((route.operation.clone(), route.rules.retention()?));
         self.routes.iter().filter_map(memory).collect()
     }
 
     /// The route that protects a request.
     #[must_use]
-    pub fn choose(&self, request: &PastRequest) -> Option<&PastRoute> {
+    pub fn choose(&self, request: &ImportedRequest) -> Option<&ImportedRoute> {
         let (methods, path) = (methods_of(&request.parts), Spellings::of(request.parts.uri.path()));
         let first = self.routes.iter().find(|route| match &route.target {
             Some(target) => applies(target, route.key, &methods, &path),
@@ -139,8 +139,8 @@ impl PastRoutes {
     /// Why the gateway would refuse the request, or find another key.
     pub fn identify(
         &self,
-        route: &PastRoute,
-        PastRequest { mut parts, caller }: PastRequest,
+        route: &ImportedRoute,
+        ImportedRequest { mut parts, caller }: ImportedRequest,
         key: Option<&[u8]>,
         body: Option<&[u8]>,
     ) -> Result<(Address, Option<Forms>), String> {
@@ -172,7 +172,7 @@ impl PastRoutes {
     }
 }
 
-impl PastRoute {
+impl ImportedRoute {
     /// The headers that decide whose request it is, and whether two requests are the same.
     pub fn deciding_headers(&self) -> impl Iterator<Item = &str> {
         self.caller.headers().chain(self.fingerprint_headers.iter().map(String::as_str))
@@ -203,13 +203,13 @@ impl PastRoute {
     }
 }
 
-impl std::fmt::Debug for PastRoute {
+impl std::fmt::Debug for ImportedRoute {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("PastRoute").field("operation", &self.operation).finish_non_exhaustive()
+        f.debug_struct("ImportedRoute").field("operation", &self.operation).finish_non_exhaustive()
     }
 }
 
-impl PastRequest {
+impl ImportedRequest {
     /// The request of a line such as `POST https://shop.example/charges`.
     ///
     /// # Errors

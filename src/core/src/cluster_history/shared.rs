@@ -22,7 +22,7 @@ pub struct SharedTenants {
 
 /// Why a tenant is not served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Held<'a> {
+pub struct Blocked<'a> {
     /// The other region.
     pub region: &'a str,
     /// The tenants.
@@ -31,7 +31,7 @@ pub struct Held<'a> {
     pub is_named: bool,
 }
 
-impl std::fmt::Display for Held<'_> {
+impl std::fmt::Display for Blocked<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { region, prefix, is_named } = self;
         if *is_named {
@@ -56,26 +56,27 @@ impl SharedTenants {
         Self { at_founding: peers.into_iter().collect(), ..Self::default() }
     }
 
-    /// What is held and not wholly freed, routes first.
-    pub fn held(&self) -> impl Iterator<Item = Held<'_>> {
+    /// What is blocked and not wholly freed, routes first.
+    pub fn blocked(&self) -> impl Iterator<Item = Blocked<'_>> {
         let named = self.named.iter().map(|it| (it, true));
         let unasked = self.at_founding.iter().filter(|(region, _)| !self.answered.contains(region));
         let all = named.chain(unasked.map(|it| (it, false)));
-        let all = all.map(|((region, prefix), is_named)| Held { region, prefix, is_named });
-        all.filter(|held| !self.freed.iter().any(|freed| freed.contains(held.prefix)))
+        let all = all.map(|((region, prefix), is_named)| Blocked { region, prefix, is_named });
+        all.filter(|blocked| !self.freed.iter().any(|freed| freed.contains(blocked.prefix)))
     }
 
     /// Why a tenant is not served, if it is not. A region that is no longer a peer is not waited for.
-    pub fn holds(&self, tenant: &str, is_peer: impl Fn(&str) -> bool) -> Option<Held<'_>> {
-        let held =
-            self.held().find(|it| it.prefix.covers_tenant(tenant) && (it.is_named || is_peer(it.region)))?;
-        (!self.freed.iter().any(|freed| freed.covers_tenant(tenant))).then_some(held)
+    pub fn blocks(&self, tenant: &str, is_peer: impl Fn(&str) -> bool) -> Option<Blocked<'_>> {
+        let blocked = self
+            .blocked()
+            .find(|it| it.prefix.covers_tenant(tenant) && (it.is_named || is_peer(it.region)))?;
+        (!self.freed.iter().any(|freed| freed.covers_tenant(tenant))).then_some(blocked)
     }
 
-    /// Whether anything under a prefix may be held.
+    /// Whether anything under a prefix may be blocked.
     #[must_use]
-    pub fn holds_under(&self, prefix: &Prefix) -> bool {
-        self.held().any(|held| held.prefix.overlaps(prefix)) && !self.is_freed(prefix)
+    pub fn blocks_under(&self, prefix: &Prefix) -> bool {
+        self.blocked().any(|blocked| blocked.prefix.overlaps(prefix)) && !self.is_freed(prefix)
     }
 
     /// Whether all tenants under a prefix were freed.
@@ -111,27 +112,27 @@ mod tests {
     #[test]
     fn a_shared_tenant_is_held_until_all_its_regions_have_denied_it_or_it_is_freed() {
         let prefix = |text| Prefix::new(text).unwrap();
-        let held = |shared: &SharedTenants| {
-            ["acme/a", "acme/b", "beta", "own"].map(|tenant| Some(shared.holds(tenant, |_| true)?.is_named))
+        let blocked = |shared: &SharedTenants| {
+            ["acme/a", "acme/b", "beta", "own"].map(|tenant| Some(shared.blocks(tenant, |_| true)?.is_named))
         };
         let peers = [("eu", "acme"), ("eu", "beta"), ("ap", "beta")];
         let mut shared = SharedTenants::founded(peers.map(|(name, it)| (name.to_owned(), prefix(it))));
-        assert_eq!(held(&shared), [Some(false), Some(false), Some(false), None]);
+        assert_eq!(blocked(&shared), [Some(false), Some(false), Some(false), None]);
 
         shared.answer("eu", vec![prefix("acme/a")]);
-        assert_eq!(held(&shared), [Some(true), None, Some(false), None]);
-        assert_eq!(shared.holds("beta", |region| region != "ap"), None);
+        assert_eq!(blocked(&shared), [Some(true), None, Some(false), None]);
+        assert_eq!(shared.blocks("beta", |region| region != "ap"), None);
 
         // The route is removed before another node asks.
         let mut other = SharedTenants::default();
         other.answer("eu", Vec::new());
         other.answer("ap", Vec::new());
         shared.merge(&other);
-        assert_eq!(held(&shared), [Some(true), None, None, None]);
+        assert_eq!(blocked(&shared), [Some(true), None, None, None]);
 
         shared.free(&prefix("acme/a/x"));
-        assert!(shared.holds("acme/a/x", |_| true).is_none() && shared.holds_under(&prefix("acme")));
+        assert!(shared.blocks("acme/a/x", |_| true).is_none() && shared.blocks_under(&prefix("acme")));
         shared.free(&prefix("acme"));
-        assert_eq!(held(&shared), [None; 4]);
+        assert_eq!(blocked(&shared), [None; 4]);
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::world::*;
 use hapax_core::command::Command;
-use hapax_core::{Lag, LogTime, Record, Revision, StateKind, Token, WallTime};
+use hapax_core::{ClockLag, LogTime, Record, Revision, StateKind, Token, WallTime};
 
 const NOW: u64 = 1_000_000;
 
@@ -27,7 +27,7 @@ fn no_state_ends_earlier_than_in_the_shard_that_catches_up() {
     for (record, ms) in records().iter().flat_map(|it| [1, 90, 2_000, 900_000].map(|ms| (it, ms))) {
         for sent in [0, LEASE / 2, LEASE + 1, RETENTION + 1].map(|after| LogTime(NOW + after)) {
             let Some(record) = record.settle(sent) else { continue };
-            let copy = record.clone().into_owned().by_wall_clock(Lag { now: sent, ms });
+            let copy = record.clone().into_owned().by_wall_clock(ClockLag { now: sent, ms });
 
             // The shard's log time and the wall clock, in steps of 20 ms.
             for step in 0..4_000 {
@@ -47,7 +47,7 @@ fn no_state_ends_earlier_than_in_the_shard_that_catches_up() {
 #[test]
 fn a_deadline_that_comes_after_the_shard_has_caught_up_stays() {
     let completed = records().into_iter().find(|it| it.state.kind() == StateKind::Completed).unwrap();
-    let with_lag = |ms| completed.clone().by_wall_clock(Lag { now: LogTime(NOW), ms });
+    let with_lag = |ms| completed.clone().by_wall_clock(ClockLag { now: LogTime(NOW), ms });
     assert_eq!(with_lag(RETENTION / 21), completed);
     assert_eq!(with_lag(RETENTION / 21 + 7).absent_at(), completed.absent_at().map(|end| end.after(7)));
 }
@@ -55,7 +55,7 @@ fn a_deadline_that_comes_after_the_shard_has_caught_up_stays() {
 #[test]
 fn a_doubt_keeps_its_age() {
     let doubt = records().into_iter().find(|it| it.state.kind() == StateKind::InDoubt).unwrap();
-    let copy = doubt.by_wall_clock(Lag { now: LogTime(NOW + 30), ms: 900_000 });
+    let copy = doubt.by_wall_clock(ClockLag { now: LogTime(NOW + 30), ms: 900_000 });
     assert_eq!(copy.state.since(), LogTime(NOW + 900_000));
 }
 
@@ -63,7 +63,7 @@ fn a_doubt_keeps_its_age() {
 fn a_holder_can_renew_its_claim_in_the_new_home() {
     let (mut old, mut new, ms) = (World::new(), World::new(), 900_000);
     let token = old.grant(NOW, &claim(1));
-    let copy = old.record().unwrap().clone().by_wall_clock(Lag { now: LogTime(NOW), ms });
+    let copy = old.record().unwrap().clone().by_wall_clock(ClockLag { now: LogTime(NOW), ms });
     new.records.0.insert(address(), copy.into());
 
     old.run(NOW + LEASE / 2, &renew(token, 1));
@@ -78,7 +78,7 @@ fn a_running_claim_is_exported_as_a_young_doubt() {
     let token = old.grant(NOW, &claim(1));
     old.run(NOW, &mark(token, 1));
 
-    let copy = old.record().unwrap().clone().by_wall_clock(Lag { now: LogTime(NOW), ms });
+    let copy = old.record().unwrap().clone().by_wall_clock(ClockLag { now: LogTime(NOW), ms });
     let row = copy.portable(LogTime(NOW)).unwrap();
     assert_eq!((row.state.kind(), row.state.since()), (StateKind::InDoubt, LogTime(NOW + ms)));
 }
@@ -87,7 +87,7 @@ fn a_running_claim_is_exported_as_a_young_doubt() {
 fn a_doubt_that_a_held_standby_exports_can_be_imported() {
     // The home has dated it by the wall clock.
     let doubt = records().into_iter().find(|it| it.state.kind() == StateKind::InDoubt).unwrap();
-    let lag = Lag { now: LogTime(NOW - 900_000), ms: 900_000 };
+    let lag = ClockLag { now: LogTime(NOW - 900_000), ms: 900_000 };
     let record = doubt.by_wall_clock(lag).portable(lag.now).unwrap();
 
     let ask = hapax_core::request::ImportAsk { record, ..crate::imports::any_ask() };
@@ -97,8 +97,8 @@ fn a_doubt_that_a_held_standby_exports_can_be_imported() {
 
 #[test]
 fn an_unnoticed_lag_counts_until_its_shard_would_have_caught_up() {
-    let after = |ms| Lag::unnoticed(WallTime(NOW), WallTime(NOW + ms));
-    assert_eq!(after(0), Some(Lag { now: LogTime(NOW - 4_999), ms: 4_999 }));
+    let after = |ms| ClockLag::unnoticed(WallTime(NOW), WallTime(NOW + ms));
+    assert_eq!(after(0), Some(ClockLag { now: LogTime(NOW - 4_999), ms: 4_999 }));
     assert_eq!([after(21 * 4_999 - 1), after(21 * 4_999)], [after(0), None]);
 }
 
