@@ -3,12 +3,22 @@
 //! Contract: imports and exports are no live calls. A claim that meets another revision is no second run.
 
 use hapax_core::reply::Exists;
-use hapax_core::{ErrorCode, Reply};
+use hapax_core::{Address, ErrorCode, Reply};
 use hapax_raft::base::served::Served;
 
 /// Whether a verb moves records into or out of the cluster.
 pub(super) fn is_transfer(verb: &str) -> bool {
     matches!(verb, "import" | "export")
+}
+
+/// The address of a live call by a user; `None` for a transfer, and for the cluster's own records.
+pub(super) fn live_address<'a>(served: &Served<'a>) -> Option<&'a Address> {
+    served.address.filter(|address| !address.is_reserved() && !is_transfer(served.verb))
+}
+
+/// Whether the client sends the call again to the leader. Only that answer counts.
+pub(super) fn goes_to_leader(reply: &Reply) -> bool {
+    matches!(reply, Reply::Error(refusal) if refusal.code == ErrorCode::NotLeader)
 }
 
 /// The revision that a claim asks for.
@@ -59,7 +69,7 @@ impl Import {
             Reply::Exists(Exists { same: true, .. }) => Some(Self::Exists),
             Reply::Exists(_) => Some(Self::Differs),
             Reply::TooOld => Some(Self::TooOld),
-            Reply::Error(refusal) if refusal.code != ErrorCode::NotLeader => Some(Self::Error),
+            reply @ Reply::Error(_) if !goes_to_leader(reply) => Some(Self::Error),
             _ => None,
         }
     }

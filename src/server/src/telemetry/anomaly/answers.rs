@@ -16,7 +16,7 @@ use super::pairs::{Learned, Measure, Pairs, Row, SAMPLES_MAX};
 use super::shards::Shards;
 use crate::config::AnomalySection;
 use crate::telemetry::balance::Entry;
-use crate::telemetry::meaning::{is_transfer, other_revision, revision_of};
+use crate::telemetry::meaning::{live_address, other_revision, revision_of};
 use crate::telemetry::moment::Moment;
 use crate::telemetry::report::{AlarmKind, Pair};
 use crate::telemetry::traffic::LabelList;
@@ -93,9 +93,7 @@ impl Tables {
         if let Some(witness) = &served.answer.witness {
             self.shards.advance(witness);
         }
-        let Some(address) =
-            served.address.filter(|address| !address.is_reserved() && !is_transfer(served.verb))
-        else {
+        let Some(address) = live_address(served) else {
             return;
         };
         let call =

@@ -1,7 +1,8 @@
 //! The entry of the balance in which an answer, or an event of a grant, counts.
 
+use crate::telemetry::meaning::goes_to_leader;
 use crate::telemetry::report::{Counts, Group};
-use hapax_core::{ErrorCode, Reply};
+use hapax_core::Reply;
 use hapax_raft::base::grant_event::{GrantEnd, GrantEvent};
 use hapax_raft::base::served::Served;
 
@@ -20,7 +21,7 @@ impl Entry {
     pub fn of_answer(served: &Served<'_>) -> Option<Self> {
         let reply = &served.answer.reply;
         let (group, name) = match (served.verb, reply) {
-            (_, Reply::Error(refusal)) if refusal.code == ErrorCode::NotLeader => return None,
+            _ if goes_to_leader(reply) => return None,
             (_, Reply::Granted(it)) if it.shadow_of.is_some() => (Group::Unprotected, "observe"),
             (_, Reply::Granted(it)) if it.token.is_none() => (Group::Unprotected, "off"),
             (_, Reply::Granted(it)) if it.recovered => (Group::Granted, "repeated"),

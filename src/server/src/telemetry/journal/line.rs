@@ -3,7 +3,7 @@
 //! Contract: the words come from fixed texts, numbers and the names of fields. The text of an error, a label and a
 //! reason are left out, because they might quote a key or a payload. Equal answers get equal words.
 
-use crate::telemetry::meaning::{is_transfer, other_revision, revision_of};
+use crate::telemetry::meaning::{goes_to_leader, is_transfer, other_revision, revision_of};
 use crate::telemetry::moment::Moment;
 use crate::telemetry::report::AnswerLine;
 use crate::text::times::span;
@@ -71,8 +71,7 @@ impl Line {
 
 /// Whether an answer is about a client's record, and is not one that the client silently retries at the leader.
 pub(in crate::telemetry) fn is_shown(served: &Served<'_>) -> bool {
-    !matches!(&served.answer.reply, Reply::Error(refusal) if refusal.code == ErrorCode::NotLeader)
-        && served.address.is_some_and(|address| !address.is_reserved())
+    !goes_to_leader(&served.answer.reply) && served.address.is_some_and(|address| !address.is_reserved())
 }
 
 /// Whether the record does not show this reply to a live call, or soon forgets it.

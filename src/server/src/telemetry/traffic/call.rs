@@ -1,7 +1,7 @@
 //! What one answer means for the counts, and for the service levels.
 
 use super::histogram::bucket_of;
-use crate::telemetry::meaning::{is_transfer, other_revision};
+use crate::telemetry::meaning::{goes_to_leader, live_address, other_revision};
 use hapax_core::facts::ClaimEnd;
 use hapax_core::{ErrorCode, Money, Refusal, Reply};
 use hapax_raft::base::served::{Served, Timing};
@@ -141,12 +141,11 @@ pub(super) struct Call<'a> {
 impl<'a> Call<'a> {
     /// `None` if the answer counts nowhere.
     pub(super) fn of(served: &'a Served<'_>, slow_us: u64) -> Option<Self> {
-        let address = served.address.filter(|address| !address.is_reserved() && !is_transfer(served.verb))?;
+        let address = live_address(served)?;
         let (reply, timing) = (&served.answer.reply, &served.timing);
         let us = timing.serve_us();
         let grade = match reply {
-            // The client sends the call again, and only that answer counts.
-            Reply::Error(refusal) if refusal.code == ErrorCode::NotLeader => return None,
+            _ if goes_to_leader(reply) => return None,
             Reply::Error(refusal) => Grade::of_refusal(refusal, timing, slow_us),
             _ if us > slow_us => Grade::Bad(Level::Slow),
             _ => Grade::Good,
