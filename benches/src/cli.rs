@@ -1,6 +1,5 @@
 //! The command line.
 
-mod curves;
 mod gateway;
 mod load;
 mod peers;
@@ -47,35 +46,20 @@ Examples:
     Load(Box<load::LoadArgs>),
     /// Compare with the stores that people use for this today, side by side
     ///
-    /// Starts Redis, PostgreSQL, etcd, NATS JetStream and Hapax in turn, each afresh and at the durability that people
+    /// Starts Redis, Valkey, PostgreSQL and Hapax in turn, each afresh and at the durability that people
     /// would need, and loads each with the same callers, which check what they are answered. Redis that syncs each
-    /// second and NATS are marked as not durable. What is not installed is left out, with a note. Exit status 1 when
+    /// second is marked as not durable. What is not installed is left out, with a note. Exit status 1 when
     /// an answer was wrong, 2 when a peer could not be run.
     #[command(after_help = "\
 The drivers of the others are built with a feature that is off by default:
   cargo build --profile dist -p hapax-cli -p hapax-bench --features hapax-bench/peers
-  apt-get install redis-server postgresql etcd-server nats-server
+  apt-get install redis-server postgresql
 
 Examples:
   hapax-bench peers --json peers.json
   hapax-bench peers --only hapax,redis --workers 64 --rounds 1
   hapax-bench peers --only hapax,redis,postgres --execute --replays 0")]
     Peers(peers::PeersArgs),
-    /// Measure how it scales: over callers, shards, sizes, replays, nodes, live records; restarts and failover
-    ///
-    /// One thing changes from point to point, and the rest stays: three nodes, as many shards as nodes, 20 % replays,
-    /// 256-byte results. Each point of `workers`, `shards`, `value`, `replays` and `nodes` has a cluster of its own;
-    /// `records` and `restart` share one that grows; `failover` kills the node that leads most shards, again and again.
-    /// The callers check what they are answered. Tables go to standard output. Exit status 1 when an answer was wrong,
-    /// 2 when a point could not be run.
-    #[command(after_help = "\
-Examples:
-  hapax-bench curves --json curves.json --markdown curves.md --plots plots
-      all of it; about half an hour and 8 GB of disk, most of it for ten million records
-  hapax-bench curves --only workers,shards --seconds 8 --rounds 3
-  hapax-bench curves --only records,restart --records 100000,1000000 --record-nodes 3
-  hapax-bench curves --only failover --repeats 10")]
-    Curves(curves::CurvesArgs),
     /// Measure what `hapax gateway` adds to a request
     ///
     /// Each caller asks a service directly, claims and completes a key, and asks the service through the gateway, in turn.
@@ -152,7 +136,6 @@ impl Command {
         match self {
             Self::Load(args) => args.run().await,
             Self::Peers(args) => args.run().await,
-            Self::Curves(args) => args.run().await,
             Self::Gateway(args) => args.run().await,
             Self::Regions(args) => args.run().await,
             Self::Size(args) => args.run().await,

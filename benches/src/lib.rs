@@ -7,7 +7,7 @@
 //! - [`peers`]: the same load on the stores that people use for this today, side by side.
 //! - [`gateway`]: what the gateway adds to a request.
 //! - [`regions`]: what a route costs its home.
-//! - [`curves`]: how it scales, in tables and drawings.
+//! - [`curves`]: their figures as tables and plots.
 //! - [`size`]: what many records cost.
 //! - [`steady`]: whether disk, memory and speed stay flat while records come and go.
 //! - [`servers`]: the processes under load, and what they use of the machine.

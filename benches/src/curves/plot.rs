@@ -98,8 +98,8 @@ fn legend(area: &DrawingArea<SVGBackend<'_>, Shift>, lines: &[Drawn]) -> Result<
 fn lines(curve: &Curve, panel: &Panel) -> Vec<Drawn> {
     let mut lines = Vec::new();
     for series in curve.series() {
-        for Line { figure, label, unit, of } in panel.lines {
-            let at = |x: f64| Some((x, curve.figure(figure, *of, x, series)? / unit));
+        for Line { figure, label, unit } in panel.lines {
+            let at = |x: f64| Some((x, curve.figure(figure, x, series)? / unit));
             let points = curve.places().into_iter().filter_map(at);
             let points: Vec<_> = points.filter(|(_, y)| !panel.is_log || *y > 0.0).collect();
             let name = match (series, curve.shape.series) {

@@ -4,7 +4,7 @@
 //! each place and series, in the order in which they were first measured. A figure that a point does not have is left
 //! empty.
 
-use super::shape::{Column, Of, Shape};
+use super::shape::{Column, Shape};
 use crate::load::Report;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -57,7 +57,7 @@ pub struct Notes<'a> {
 impl Notes<'_> {
     /// Notes a point, and tells it in a line.
     pub fn point(&mut self, shape: &'static Shape, x: f64, series: &str, round: u32, figures: Figures) {
-        let told = shape.columns.iter().filter(|column| column.of == Of::Middle).filter_map(|column| {
+        let told = shape.columns.iter().filter_map(|column| {
             let figure = figures.get(column.figure)?;
             Some(format!("{} {}", column.head, number(figure / column.unit, column.digits)))
         });
@@ -150,22 +150,13 @@ impl Curve {
         series
     }
 
-    /// A figure at a place; absent where it was not measured there.
+    /// The middle round of a figure at a place, or the lower of two; absent where it was not measured there.
     #[must_use]
-    pub fn figure(&self, figure: &str, of: Of, x: f64, series: &str) -> Option<f64> {
+    pub fn figure(&self, figure: &str, x: f64, series: &str) -> Option<f64> {
         let there = self.points.iter().filter(|point| point.x == x && point.series == series);
         let mut found: Vec<f64> = there.filter_map(|point| point.figures.get(figure).copied()).collect();
         found.sort_by(f64::total_cmp);
-        let middle = found.get(found.len().checked_sub(1)? / 2).copied();
-        match of {
-            Of::Middle => middle,
-            Of::Highest => found.last().copied(),
-            Of::ByFirst => {
-                let first = self.points.iter().find(|point| point.series == series)?.x;
-                let first = self.figure(figure, Of::Middle, first, series)?;
-                (first > 0.0).then(|| middle.map(|middle| middle / first))?
-            }
-        }
+        found.get(found.len().checked_sub(1)? / 2).copied()
     }
 
     /// Its table, under its title.
@@ -193,9 +184,8 @@ impl Curve {
     }
 
     fn cell(&self, column: &Column, x: f64, series: &str) -> String {
-        let figure = self.figure(column.figure, column.of, x, series);
-        let sign = if column.of == Of::ByFirst { "×" } else { "" };
-        figure.map(|figure| number(figure / column.unit, column.digits) + sign).unwrap_or_default()
+        let figure = self.figure(column.figure, x, series);
+        figure.map(|figure| number(figure / column.unit, column.digits)).unwrap_or_default()
     }
 }
 
@@ -230,12 +220,7 @@ pub(super) mod tests {
         title: "Shards",
         x: Axis { label: "shards", is_log: true },
         series: "callers",
-        columns: &[
-            column("ops_per_s", "ops/s", 1.0, 0),
-            Column { of: Of::ByFirst, ..column("ops_per_s", "by the first", 1.0, 2) },
-            column("p99_us", "p99 ms", MS, 1),
-            Column { of: Of::Highest, ..column("p99_us", "highest p99 ms", MS, 1) },
-        ],
+        columns: &[column("ops_per_s", "ops/s", 1.0, 0), column("p99_us", "p99 ms", MS, 1)],
         panels: &[THROUGHPUT, P99],
     };
 
@@ -264,12 +249,12 @@ pub(super) mod tests {
         all.wrong.push("shards: a key was granted twice".to_owned());
         let expected = "\
 ### Shards
-| shards | callers | ops/s | by the first | p99 ms | highest p99 ms |
-|---:|---:|---:|---:|---:|---:|
-| 1 | 64 | 10 000 | 1.00× | 4.0 | 4.0 |
-| 1 | 512 | 30 000 | 1.00× | 9.0 | 9.0 |
-| 3 | 64 | 5000 | 0.50× | 7.0 | 8.0 |
-| 16 | 64 | 2500 | 0.25× |  |  |
+| shards | callers | ops/s | p99 ms |
+|---:|---:|---:|---:|
+| 1 | 64 | 10 000 | 4.0 |
+| 1 | 512 | 30 000 | 9.0 |
+| 3 | 64 | 5000 | 7.0 |
+| 16 | 64 | 2500 |  |
 
 WRONG: shards: a key was granted twice
 ";

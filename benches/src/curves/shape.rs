@@ -48,19 +48,6 @@ pub struct Column {
     pub unit: f64,
     /// Digits behind the point.
     pub digits: usize,
-    /// Which of the rounds, or against what.
-    pub of: Of,
-}
-
-/// How one number comes from those of several rounds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Of {
-    /// The middle one, or the lower of the two in the middle.
-    Middle,
-    /// The highest.
-    Highest,
-    /// The middle one, by the middle one of the first point of the same series.
-    ByFirst,
 }
 
 /// A part of the drawing.
@@ -83,8 +70,6 @@ pub struct Line {
     pub label: &'static str,
     /// What it is divided by.
     pub unit: f64,
-    /// Which of the rounds, or against what.
-    pub of: Of,
 }
 
 /// From µs to ms.
@@ -94,24 +79,17 @@ pub const MIB: f64 = 1_048_576.0;
 
 /// A column of middles.
 pub const fn column(figure: &'static str, head: &'static str, unit: f64, digits: usize) -> Column {
-    Column { figure, head, unit, digits, of: Of::Middle }
+    Column { figure, head, unit, digits }
 }
 
 /// A line of middles.
 pub const fn line(figure: &'static str, label: &'static str, unit: f64) -> Line {
-    Line { figure, label, unit, of: Of::Middle }
+    Line { figure, label, unit }
 }
 
 /// Operations a second.
 pub const THROUGHPUT: Panel =
     Panel { y: "operations a second", is_log: false, lines: &[line("ops_per_s", "", 1.0)] };
-
-/// Times of operations.
-pub const TIMES: Panel = Panel {
-    y: "time of an operation, ms",
-    is_log: true,
-    lines: &[line("p50_us", "p50", MS), line("p99_us", "p99", MS), line("p999_us", "p99.9", MS)],
-};
 
 /// Where there are several series: p99 alone.
 pub const P99: Panel = Panel { y: "p99 of an operation, ms", is_log: true, lines: &[line("p99_us", "", MS)] };

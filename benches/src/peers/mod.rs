@@ -9,11 +9,7 @@
 mod hapax;
 
 #[cfg(feature = "peers")]
-mod etcd;
-#[cfg(feature = "peers")]
 mod kept;
-#[cfg(feature = "peers")]
-mod nats;
 #[cfg(feature = "peers")]
 mod postgres;
 #[cfg(feature = "peers")]
@@ -25,9 +21,7 @@ use crate::curves::shape::{Axis, MS, P99, Panel, Shape, THROUGHPUT, column, line
 use crate::load::store::{Failure, Store};
 use crate::load::{self, Marking, Options, Report};
 use crate::servers::usage::Servers;
-use crate::servers::{
-    etcd as etcd_server, find, nats as nats_server, postgres as postgres_server, redis as redis_server,
-};
+use crate::servers::{find, postgres as postgres_server, redis as redis_server};
 use anyhow::{Context as _, Result};
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
@@ -95,15 +89,11 @@ pub enum Peer {
     Valkey,
     /// PostgreSQL.
     Postgres,
-    /// Three nodes of etcd.
-    Etcd,
-    /// Three nodes of NATS JetStream.
-    Nats,
 }
 
 impl Peer {
     /// All, in the order of a round.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 7] = [
         Self::Hapax,
         Self::HapaxOne,
         Self::HapaxHttp,
@@ -111,8 +101,6 @@ impl Peer {
         Self::RedisEverySecond,
         Self::Valkey,
         Self::Postgres,
-        Self::Etcd,
-        Self::Nats,
     ];
 
     /// Its stable name.
@@ -126,8 +114,6 @@ impl Peer {
             Self::RedisEverySecond => "redis-everysec",
             Self::Valkey => "valkey",
             Self::Postgres => "postgres",
-            Self::Etcd => "etcd",
-            Self::Nats => "nats",
         }
     }
 
@@ -136,14 +122,14 @@ impl Peer {
     pub fn nodes(self) -> u16 {
         match self {
             Self::HapaxOne | Self::HapaxHttp | Self::Redis | Self::RedisEverySecond | Self::Postgres => 1,
-            Self::Hapax | Self::Valkey | Self::Etcd | Self::Nats => 3,
+            Self::Hapax | Self::Valkey => 3,
         }
     }
 
     /// Whether what it acknowledges survives a power cut of all its nodes.
     #[must_use]
     pub fn is_durable(self) -> bool {
-        !matches!(self, Self::RedisEverySecond | Self::Nats)
+        self != Self::RedisEverySecond
     }
 
     /// The program that must be installed, and Debian's package of it; Hapax's is built.
@@ -153,21 +139,10 @@ impl Peer {
             Self::Redis | Self::RedisEverySecond => Some((redis_server::PROGRAM, "redis-server")),
             Self::Valkey => Some((redis_server::VALKEY, "valkey-server")),
             Self::Postgres => Some((postgres_server::PROGRAM, "postgresql")),
-            Self::Etcd => Some((etcd_server::PROGRAM, "etcd-server")),
-            Self::Nats => Some((nats_server::PROGRAM, "nats-server")),
         }
     }
 
-    /// Why it cannot take part in a load that marks so; nothing when it can.
-    #[must_use]
-    pub fn left_out(self, marking: Marking) -> Option<String> {
-        if marking != Marking::Never && matches!(self, Self::Etcd | Self::Nats) {
-            return Some(format!("{} takes no part in executions: its driver has no mark", self.name()));
-        }
-        self.missing()
-    }
-
-    /// Why it cannot take part in any load; nothing when it can.
+    /// Why it cannot take part; nothing when it can.
     #[must_use]
     pub fn missing(self) -> Option<String> {
         self.missing_by(|program| find(program).is_some(), cfg!(feature = "peers"))
@@ -220,7 +195,7 @@ trait Target {
 /// failure.
 pub async fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Measured {
     let shape = if plan.load.marking == Marking::Never { &SHAPE } else { &EXECUTIONS };
-    let is_present = |peer: &&Peer| peer.left_out(plan.load.marking).map(|note| tell(&note)).is_none();
+    let is_present = |peer: &&Peer| peer.missing().map(|note| tell(&note)).is_none();
     let present: Vec<Peer> = plan.peers.iter().filter(is_present).copied().collect();
     let mut notes = Notes { measured: Measured::default(), tell: &mut tell };
     for round in 1..=plan.rounds {
@@ -271,8 +246,6 @@ async fn start_and_load(peer: Peer, plan: &Plan, dir: &Path, seen: impl FnMut(us
         }
         Peer::Valkey => load_each(&redis::Redis::start_replicated(dir).await?, plan, seen).await,
         Peer::Postgres => load_each(&postgres::Postgres::start(dir).await?, plan, seen).await,
-        Peer::Etcd => load_each(&etcd::Etcd::start(dir).await?, plan, seen).await,
-        Peer::Nats => load_each(&nats::Nats::start(dir).await?, plan, seen).await,
     }
 }
 

@@ -1,9 +1,7 @@
 //! The processes under load: each store started in a directory of its own, and measured.
 
 pub mod delay_proxy;
-pub mod etcd;
 pub mod gateway;
-pub mod nats;
 pub mod postgres;
 pub mod redis;
 pub mod slow;

@@ -1,18 +1,22 @@
 //! How long an operator's tasks take on the full cluster.
 
 use super::{Session, Step};
-use crate::curves::bench::as_f64;
+use crate::curves::bench::{Bench, as_f64};
 use crate::curves::report::number;
-use crate::curves::restart::{stop_all, write_everywhere};
 use crate::curves::shape::MIB;
+use crate::load::hapax::Hapax;
+use crate::load::store::{Claimed, Store as _};
 use crate::servers;
 use crate::servers::usage::disk_bytes;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use hapax_nodes::process::tail;
 use hapax_nodes::{TestCluster, until};
+use rustix::process::Signal;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 use tempfile::TempDir;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 /// Until a node that was started must be ready.
@@ -160,4 +164,36 @@ mod tests {
         let found: Vec<_> = (1..=6).map(|count| full_speed_from(&slices[..count])).collect();
         assert_eq!(found, [None, None, None, None, None, Some(4.0)]);
     }
+}
+
+/// A claim of a new key on each shard, all at once.
+async fn write_everywhere(store: &Hapax) -> Result<()> {
+    let mut left: BTreeSet<usize> = (0..store.shards()).collect();
+    let (run, mut claims) = (rand::random::<u64>(), JoinSet::new());
+    for n in 0_u64.. {
+        let key = format!("probe-{run:016x}-{n}");
+        if left.remove(&store.shard_of(&key).map_err(|failure| anyhow!(failure.text))?) {
+            let store = store.clone();
+            claims.spawn(async move { store.claim(&key, rand::random()).await });
+        }
+        if left.is_empty() {
+            break;
+        }
+    }
+    while let Some(claimed) = claims.join_next().await {
+        let claimed = claimed?;
+        ensure!(matches!(claimed, Ok(Claimed::Granted(_))), "a claim of a new key: {claimed:?}");
+    }
+    Ok(())
+}
+
+async fn stop_all(bench: &Bench) -> Result<()> {
+    for i in 0..bench.nodes.len() {
+        bench.nodes.signal(i, Signal::TERM)?;
+    }
+    for i in 0..bench.nodes.len() {
+        let status = bench.nodes.stopped(i).await?;
+        ensure!(status.success(), "a node stopped with {status}");
+    }
+    Ok(())
 }

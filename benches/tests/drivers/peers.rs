@@ -32,8 +32,7 @@ fn plan(peers: Vec<Peer>) -> Plan {
 /// Claims at once, too: each peer must grant a key to one.
 #[tokio::test(flavor = "multi_thread")]
 async fn peers_that_are_here_answer_rightly_and_the_others_are_told() {
-    let peers =
-        vec![Peer::Redis, Peer::RedisEverySecond, Peer::Valkey, Peer::Postgres, Peer::Etcd, Peer::Nats];
+    let peers = vec![Peer::Redis, Peer::RedisEverySecond, Peer::Valkey, Peer::Postgres];
     let missing: Vec<_> = peers.iter().filter_map(|peer| peer.missing()).collect();
     let (present, mut told) = (peers.len() - missing.len(), Vec::new());
     let measured = run(&plan(peers), |line| told.push(line.to_owned())).await;
@@ -53,9 +52,9 @@ async fn peers_that_are_here_answer_rightly_and_the_others_are_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn peers_with_a_mark_execute_with_as_many_requests_as_hapax_and_the_others_take_no_part() {
+async fn peers_execute_with_as_many_requests_as_hapax() {
     for (marking, requests) in [(Marking::WithinClaim, 2.0), (Marking::Apart, 3.0)] {
-        let peers = vec![Peer::Etcd, Peer::Nats, Peer::Redis, Peer::Valkey, Peer::Postgres];
+        let peers = vec![Peer::Redis, Peer::Valkey, Peer::Postgres];
         let mut plan = Plan { workers: vec![4], ..plan(peers) };
         plan.load = Options {
             marking,
@@ -63,12 +62,10 @@ async fn peers_with_a_mark_execute_with_as_many_requests_as_hapax_and_the_others
             mix: Mix { replays: 0.0, duplicates: 0.0, skew: 0.0 },
             ..plan.load
         };
-        let mut told = Vec::new();
-        let measured = run(&plan, |line| told.push(line.to_owned())).await;
+        let measured = run(&plan, |_| {}).await;
         assert!(measured.failures.is_empty() && measured.wrong.is_empty(), "{}", measured.markdown());
-        assert!(told[..2].iter().all(|line| line.contains("takes no part in executions")), "{told:?}");
         let points: Vec<_> = measured.curves.iter().flat_map(|curve| &curve.points).collect();
-        assert_eq!(points.len(), plan.peers[2..].iter().filter(|peer| peer.missing().is_none()).count());
+        assert_eq!(points.len(), plan.peers.iter().filter(|peer| peer.missing().is_none()).count());
         for point in points {
             let executions = point.figures["executions"];
             assert!(executions > 0.0 && point.figures["ops"] == requests * executions, "{point:?}");
