@@ -33,13 +33,56 @@ class Marks {
   }
 }
 
+/** The rules for the marking claim of one nonce, whatever sends it. */
+class Marking {
+  #marks;
+  #sends = new Sends();
+  #notAfterMs = 0;
+
+  /** @param {Marks} marks */
+  constructor(marks) {
+    this.#marks = marks;
+  }
+
+  /**
+   * Sends the claim with the members of a mark; nothing if it must be sent again without them.
+   * @param {(members: Answer) => Promise<Answer>} send @param {number} timeoutMs @returns {Promise<Answer | undefined>}
+   */
+  async claim(send, timeoutMs) {
+    this.#notAfterMs = Math.ceil(Date.now() + Math.min(timeoutMs, RESEND_MAX_MS));
+    try {
+      return await send({ mark: true, not_after_ms: this.#notAfterMs, _sends: this.#sends });
+    } catch (/** @type {any} */ error) {
+      if (error.reply !== "too_late") throw error;
+      this.#marks.refused();
+      return undefined;
+    }
+  }
+
+  get mayHaveGrant() {
+    return this.#sends.mayHaveEffect;
+  }
+
+  /**
+   * Whether a doubt came from a lost grant to this nonce, which is now released.
+   * @param {() => Promise<Answer>} release @returns {Promise<boolean>}
+   */
+  async freesOwnGrant(release) {
+    return this.mayHaveGrant && (await release().catch(() => undefined))?.reply === "released";
+  }
+
+  /** Releases the nonce in the background. @param {Answer} subject @param {() => Promise<Answer>} release @returns {void} */
+  giveUp(subject, release) {
+    this.#marks.giveUps.add(subject, release, this.#notAfterMs);
+  }
+}
+
 /** One nonce. The caller must `close` it. */
 class Claimant {
   #calls;
   #marks;
   /** @type {Answer} */ #claim;
-  #sends = new Sends();
-  #notAfterMs = 0;
+  #marking;
   /** When the last call began, from which its lease counts. */
   sent = new Moment();
 
@@ -47,6 +90,7 @@ class Claimant {
   constructor(calls, marks, claim) {
     this.#calls = calls;
     this.#marks = marks;
+    this.#marking = new Marking(marks);
     this.#claim = { ...claim, nonce: randomUUID() };
   }
 
@@ -58,16 +102,9 @@ class Claimant {
     try {
       return await this.#claimOrWait(until, mark);
     } catch (error) {
-      if (!(error instanceof InDoubt) || !(await this.#freesOwnGrant())) throw error;
+      if (!(error instanceof InDoubt) || !(await this.#marking.freesOwnGrant(this.#releaser(this.#claim.timeout_ms)))) throw error;
       throw new Unavailable({ reply: "ended", detail: "the lease ended before its grant arrived, and the key is free again" });
     }
-  }
-
-  /** Whether a doubt came from a lost grant to this nonce, which is now released. @returns {Promise<boolean>} */
-  async #freesOwnGrant() {
-    if (!this.#sends.mayHaveEffect) return false;
-    const answer = await this.#releaser(this.#claim.timeout_ms)().catch(() => undefined);
-    return answer?.reply === "released";
   }
 
   /** @param {number} until @param {boolean} mark @returns {Promise<Answer>} */
@@ -76,16 +113,12 @@ class Claimant {
     // `too_late` for the application's own `not_after_ms` must reach the application.
     if (mark && (this.#claim.not_after_ms ?? null) === null && this.#marks.areUsable) {
       const [begun, timeout] = [now(), this.#claim.timeout_ms ?? this.#calls._timeout];
-      this.#notAfterMs = Math.ceil(Date.now() + Math.min(timeout, RESEND_MAX_MS));
       try {
-        return await this.#send({ mark: true, not_after_ms: this.#notAfterMs, _sends: this.#sends });
-      } catch (/** @type {any} */ error) {
-        if (error.reply === "too_late") {
-          this.#marks.refused();
-          rest = { timeout_ms: Math.max(begun + timeout - now(), 0) };
-        } else if (!(error instanceof InFlight) || until <= now()) {
-          throw error;
-        }
+        const answer = await this.#marking.claim((members) => this.#send(members), timeout);
+        if (answer) return answer;
+        rest = { timeout_ms: Math.max(begun + timeout - now(), 0) };
+      } catch (error) {
+        if (!(error instanceof InFlight) || until <= now()) throw error;
       }
     }
     for (; ; rest = {}) {
@@ -100,9 +133,9 @@ class Claimant {
 
   /** Gives the nonce up if it may have a marked grant without a holder. @param {boolean} isHeld @returns {void} */
   close(isHeld) {
-    if (isHeld || !this.#sends.mayHaveEffect) return;
+    if (isHeld || !this.#marking.mayHaveGrant) return;
     const { tenant = this.#calls._tenant, operation, key, key_encoding } = this.#claim;
-    this.#marks.giveUps.add({ tenant, operation, key, key_encoding }, this.#releaser(), this.#notAfterMs);
+    this.#marking.giveUp({ tenant, operation, key, key_encoding }, this.#releaser());
   }
 
   /** Sends the release by nonce. @param {number} [timeout_ms] @returns {() => Promise<Answer>} */
@@ -119,4 +152,4 @@ class Claimant {
   }
 }
 
-module.exports = { Claimant, Marks };
+module.exports = { Claimant, Marking, Marks };

@@ -15,6 +15,9 @@ from ._give_ups import GiveUps
 from ._text import shown_tenant
 from .errors import Answer, HapaxError, InDoubt, InFlight, Unavailable
 
+#: The answer to a claim whose own lost grant had put the key in doubt.
+ENDED: Final = {"reply": "ended", "detail": "the lease ended before its grant arrived, and the key is free again"}
+
 _HOLD_MS: Final = 5_000  # A node holds a claim no longer, so that one which has died is noticed.
 _REFUSED_BACKOFF_S: Final = 60.0
 _RESEND_S_MAX: Final = 600.0  # Well within the time for which a release is repeated.
@@ -57,13 +60,46 @@ class Marks:
         self._refused_until = now() + _REFUSED_BACKOFF_S
 
 
+class Marking:
+    """The rules for the marking claim of one nonce, whatever sends it. A function that sends raises `HapaxError`."""
+
+    def __init__(self, marks: Marks) -> None:
+        self._marks, self._sends, self._not_after_ms = marks, Sends(), 0
+
+    def claim(self, send: Callable[[Answer, Sends], Answer], timeout: float) -> Answer | None:
+        """Sends the claim with the members of a mark. `None` if it must be sent again without them."""
+        self._not_after_ms = int((time.time() + min(timeout, _RESEND_S_MAX)) * 1000)
+        try:
+            return send({"mark": True, "not_after_ms": self._not_after_ms}, self._sends)
+        except HapaxError as error:
+            if error.reply != "too_late":
+                raise
+        self._marks.refused()
+        return None
+
+    @property
+    def may_have_grant(self) -> bool:
+        return self._sends.unrefuted > 0
+
+    def frees_own_grant(self, release: Callable[[], Answer]) -> bool:
+        """Whether a doubt came from a lost grant to this nonce, which is now released."""
+        try:
+            return self.may_have_grant and release()["reply"] == "released"
+        except HapaxError:
+            return False
+
+    def give_up(self, subject: str, release: Callable[[], Answer]) -> None:
+        """Releases the nonce in the background."""
+        self._marks.give_ups.add(subject, release, self._not_after_ms)
+
+
 class Claimant:
     """One nonce. `call` is `Client.call`. The caller must `close` it, and set `is_held` once a holder has the grant."""
 
     def __init__(self, call: Callable[..., Answer], marks: Marks, claim: Answer, timeout: float) -> None:
         self._call, self._marks, self._timeout = call, marks, claim.get("timeout") or timeout
         self._claim = {**claim, "nonce": str(uuid.uuid4()), "timeout": self._timeout}
-        self._sends, self._not_after_ms = Sends(), 0
+        self._marking = Marking(marks)
         self.is_held = False
         #: When the last call began, from which its lease counts.
         self.sent = now()
@@ -73,32 +109,21 @@ class Claimant:
         try:
             return self._claim_or_wait(until, mark)
         except InDoubt:
-            if not self._frees_own_grant():
+            if not self._marking.frees_own_grant(partial(self._releaser(), timeout=self._timeout)):
                 raise
-        raise Unavailable({"reply": "ended", "detail": "the lease ended before its grant arrived, and the key is free again"})
-
-    def _frees_own_grant(self) -> bool:
-        """Whether a doubt came from a lost grant to this nonce, which is now released."""
-        try:
-            return self._sends.unrefuted > 0 and self._releaser()(timeout=self._timeout)["reply"] == "released"
-        except HapaxError:
-            return False
+        raise Unavailable(dict(ENDED))
 
     def _claim_or_wait(self, until: float, mark: bool) -> Answer:
         claim = self._claim
         # `too_late` for the application's own `not_after_ms` must reach the application.
         if mark and claim.get("not_after_ms") is None and self._marks.are_usable:
-            self._not_after_ms = int((time.time() + min(self._timeout, _RESEND_S_MAX)) * 1000)
             try:
-                return self._call("claim", **{**claim, "not_after_ms": self._not_after_ms}, mark=True, _sends=self._sends)
+                if answer := self._marking.claim(lambda more, sends: self._call("claim", **claim | more, _sends=sends), self._timeout):
+                    return answer
+                claim = {**claim, "timeout": max(self.sent + self._timeout - now(), 0.001)}
             except InFlight:
                 if until <= now():
                     raise
-            except HapaxError as error:
-                if error.reply != "too_late":
-                    raise
-                self._marks.refused()
-                claim = {**claim, "timeout": max(self.sent + self._timeout - now(), 0.001)}
         while True:
             self.sent = now()
             left_ms = max(int((until - self.sent) * 1000), 0)
@@ -111,9 +136,9 @@ class Claimant:
 
     def close(self) -> None:
         """Gives the nonce up if it may have a marked grant without a holder."""
-        if self._sends.unrefuted and not self.is_held:
+        if self._marking.may_have_grant and not self.is_held:
             subject = f"{self._claim['operation']} in {shown_tenant(self._claim['tenant'])}, key {self._claim['key']!r}"
-            self._marks.give_ups.add(subject, self._releaser(), self._not_after_ms)
+            self._marking.give_up(subject, self._releaser())
 
     def _releaser(self) -> Callable[..., Answer]:
         """Sends the release by nonce. It does not hold the request, which may be large."""

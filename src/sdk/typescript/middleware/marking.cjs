@@ -6,6 +6,7 @@
 "use strict";
 const { randomUUID } = require("../builtins.cjs").crypto;
 const { now } = require("../calls.cjs");
+const { Marking } = require("../marking.cjs");
 const { Sends } = require("../sends.cjs");
 
 /** @import { Answer } from "../calls.cjs" */
@@ -27,30 +28,24 @@ async function claimOnce(client, members, mark, passes) {
 
 /** @param {Client} client @param {Answer} claim @param {(error: any) => boolean} passes @returns {Promise<Answer>} */
 async function claimMarking(client, claim, passes) {
-  const sends = new Sends();
+  const marking = new Marking(client._marks);
   const until = now() + claim.timeout_ms;
-  const notAfterMs = Math.ceil(Date.now() + claim.timeout_ms);
   /** @param {number} [timeout_ms] */
   const release = (timeout_ms) => client._callHttp("release", { ...claim, mark: undefined, timeout_ms, _sends: new Sends() });
 
   let willRun = false;
   try {
-    const answer = await client._callHttp("claim", { ...claim, mark: true, not_after_ms: notAfterMs, _sends: sends }).catch((error) => {
-      if (error.reply !== "too_late") throw error;
-      client._marks.refused();
-      return client._callHttp("claim", { ...claim, timeout_ms: Math.max(until - now(), 0) });
-    });
+    const answer =
+      (await marking.claim((members) => client._callHttp("claim", { ...claim, ...members }), claim.timeout_ms)) ??
+      (await client._callHttp("claim", { ...claim, timeout_ms: Math.max(until - now(), 0) }));
     willRun = answer.reply === "granted";
-    if (answer.reply !== "in_doubt" || !sends.mayHaveEffect) return answer;
-
-    // The doubt may come from a lost grant to this nonce.
-    const freed = await release(claim.timeout_ms).catch(() => undefined);
-    return freed?.reply === "released" ? { reply: "ended" } : answer;
+    const isFreed = answer.reply === "in_doubt" && (await marking.freesOwnGrant(() => release(claim.timeout_ms)));
+    return isFreed ? { reply: "ended" } : answer;
   } catch (error) {
     willRun = passes(error);
     throw error;
   } finally {
-    if (!willRun && sends.mayHaveEffect) client._marks.giveUps.add(claim, release, notAfterMs);
+    if (!willRun && marking.mayHaveGrant) marking.giveUp(claim, release);
   }
 }
 

@@ -3,14 +3,13 @@
 The rules are those of `execute`. The node finds the key, so the nonce is given up by sending the same request again."""
 
 import json
-import time
 import uuid
 from functools import partial
 from typing import Final
 
 from .._client import Client
 from .._clock import now
-from .._marking import Sends
+from .._marking import ENDED, Marking, Sends
 from .._text import shown_tenant
 from ..errors import Answer, HapaxError
 from .execution import CALL_TIMEOUT_S
@@ -25,8 +24,7 @@ class Claimant:
     def __init__(self, client: Client, members: Answer, traceparent: str | None) -> None:
         self._client, self._traceparent = client, traceparent
         self._members = {**members, "nonce": str(uuid.uuid4())}
-        self._sends = Sends()
-        self._not_after_ms = 0
+        self._marking = Marking(client._marks)
         #: When the last call began, from which its lease counts.
         self.sent = now()
 
@@ -34,42 +32,32 @@ class Claimant:
         """The answer, which may be an error's. The claim of a request that then runs unprotected is not given up."""
         answer: Answer = {}
         try:
-            answer = self._claim(wait_ms, mark)
-            if answer["reply"] == "in_doubt" and self._frees_own_grant():
-                return {"reply": "ended", "detail": "the lease ended before its grant arrived, and the key is free again"}
+            try:
+                answer = self._claim(wait_ms, mark)
+            except HapaxError as error:
+                answer = error.answer
+            if answer["reply"] == "in_doubt" and self._marking.frees_own_grant(partial(self._release, CALL_TIMEOUT_S)):
+                return dict(ENDED)
             return answer
         finally:
             if answer.get("reply") == "granted":
                 self._client._marks.are_taken_from_middleware = answer.get("takes_mark") is True
-            elif self._sends.unrefuted and not (runs_in_outage and answer.get("outage")):
-                self._give_up()
+            elif self._marking.may_have_grant and not (runs_in_outage and answer.get("outage")):
+                subject = f"{self._members['operation']} in {shown_tenant(self._members['tenant'])}"
+                self._marking.give_up(subject, partial(self._release, self._client._timeout))
 
     def _claim(self, wait_ms: int, mark: bool) -> Answer:
         marks, timeout = self._client._marks, CALL_TIMEOUT_S
         if mark and not wait_ms and marks.are_taken_from_middleware and marks.are_usable:
-            self._not_after_ms = int((time.time() + timeout) * 1000)
-            answer = self._ask("claim", {"mark": True, "not_after_ms": self._not_after_ms}, timeout, self._sends)
-            if answer["reply"] != "too_late":
+            if answer := self._marking.claim(partial(self._ask, "claim", timeout), timeout):
                 return answer
-            marks.refused()
             timeout = max(self.sent + timeout - now(), 0.001)
         self.sent = now()
-        return self._ask("claim", {"mark": False, "wait_ms": wait_ms}, timeout)
-
-    def _frees_own_grant(self) -> bool:
-        """Whether a doubt came from a lost grant to this nonce, which is now released."""
-        return self._sends.unrefuted > 0 and self._release(CALL_TIMEOUT_S)["reply"] == "released"
-
-    def _give_up(self) -> None:
-        subject = f"{self._members['operation']} in {shown_tenant(self._members['tenant'])}"
-        self._client._marks.give_ups.add(subject, partial(self._release, self._client._timeout), self._not_after_ms)
+        return self._ask("claim", timeout, {"mark": False, "wait_ms": wait_ms})
 
     def _release(self, timeout: float) -> Answer:
-        return self._ask("release", {}, timeout, Sends())
+        return self._ask("release", timeout, {}, Sends())
 
-    def _ask(self, verb: str, more: Answer, timeout: float, sends: Sends | None = None) -> Answer:
+    def _ask(self, verb: str, timeout: float, more: Answer, sends: Sends | None = None) -> Answer:
         body = json.dumps({**self._members, **more}).encode()
-        try:
-            return self._client._ask(f"/v1/http/{verb}", body, timeout, more.get("wait_ms", 0) / 1000, self._traceparent, sends)
-        except HapaxError as error:
-            return error.answer
+        return self._client._ask(f"/v1/http/{verb}", body, timeout, more.get("wait_ms", 0) / 1000, self._traceparent, sends)
