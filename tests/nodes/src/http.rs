@@ -1,10 +1,16 @@
-//! One HTTP request, by hand: the server's side is what is tested.
+//! One HTTP request on a connection of its own.
 
 use crate::certificates::everywhere;
 use anyhow::{Context as _, Result, ensure};
+use bytes::Bytes;
 use hapax_tls::{Port, Tls};
+use http_body_util::{BodyExt as _, Full};
+use hyper::Request;
+use hyper::header::{CONNECTION, CONTENT_TYPE, HOST};
+use hyper::http::request::Builder;
+use hyper_util::rt::TokioIo;
 use std::time::Duration;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -24,7 +30,9 @@ pub async fn get(address: &str, path: &str) -> Result<(u16, String)> {
 /// # Errors
 /// As there.
 pub async fn get_over(tls: Option<&Tls>, address: &str, path: &str) -> Result<(u16, String)> {
-    timeout(WITHIN, ask(tls, address, path)).await.context("no answer in time")?
+    let answer =
+        timeout(WITHIN, ask(tls, address, Request::get(path), "")).await.context("no answer in time")??;
+    Ok((answer.status, answer.text))
 }
 
 /// Whether the node or gateway at this address says that it is ready.
@@ -37,20 +45,34 @@ pub async fn ready(address: &str) -> Result<()> {
     Ok(())
 }
 
-async fn ask(tls: Option<&Tls>, address: &str, path: &str) -> Result<(u16, String)> {
+async fn ask(tls: Option<&Tls>, address: &str, request: Builder, body: &str) -> Result<Answered> {
     let stream = TcpStream::connect(address).await?;
-    let mut stream = match tls {
+    let stream = match tls {
         Some(tls) => tls.dial(Port::Http, stream).await?,
         None => stream.into(),
     };
-    let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await?;
-    stream.flush().await?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await?;
-    let status = answer.split(' ').nth(1).and_then(|status| status.parse().ok()).context("not HTTP")?;
-    let body = answer.split_once("\r\n\r\n").map(|(_, body)| body.to_owned()).unwrap_or_default();
-    Ok((status, body))
+    let request = request.header(HOST, "localhost").header(CONNECTION, "close");
+    let request = request.body(Full::new(Bytes::from(body.to_owned())))?;
+
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+    let exchange = async move {
+        let (head, body) = sender.send_request(request).await?.into_parts();
+        anyhow::Ok((head, body.collect().await?.to_bytes()))
+    };
+    // An error of the connection is one of the exchange too, if it matters.
+    let (head, text) = tokio::join!(exchange, connection).0?;
+
+    let text = String::from_utf8(text.into())?;
+    let lines = head
+        .headers
+        .iter()
+        .map(|(name, value)| format!("{name}: {}", String::from_utf8_lossy(value.as_bytes())));
+    Ok(Answered {
+        status: head.status.as_u16(),
+        head: lines.collect::<Vec<_>>().join("\r\n").to_lowercase(),
+        body: serde_json::from_str(&text).unwrap_or_default(),
+        text,
+    })
 }
 
 /// An answer of the HTTP API.
@@ -58,7 +80,7 @@ async fn ask(tls: Option<&Tls>, address: &str, path: &str) -> Result<(u16, Strin
 pub struct Answered {
     /// The status.
     pub status: u16,
-    /// The head, in lower case.
+    /// The lines of the headers, in lower case.
     pub head: String,
     /// The body as it came.
     pub text: String,
@@ -71,17 +93,8 @@ pub struct Answered {
 /// # Errors
 /// When the node does not answer in time, or not with HTTP.
 pub async fn post(address: &str, path: &str, body: &str, within: Duration) -> Result<Answered> {
-    let exchange = async {
-        let mut stream = begin_post(address, path, body).await?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await?;
-        Ok::<_, std::io::Error>(answer)
-    };
-    let answer = timeout(within, exchange).await.context("no answer in time")??;
-    let (head, text) = answer.split_once("\r\n\r\n").context("not HTTP")?;
-    let status = head.split(' ').nth(1).and_then(|status| status.parse().ok()).context("not HTTP")?;
-    let body = serde_json::from_str(text).unwrap_or_default();
-    Ok(Answered { status, head: head.to_lowercase(), text: text.to_owned(), body })
+    let request = Request::post(path).header(CONTENT_TYPE, "application/json");
+    timeout(within, ask(None, address, request, body)).await.context("no answer in time")?
 }
 
 /// Posts JSON to the HTTP API and does not wait for the answer; dropping the stream hangs up.

@@ -1,31 +1,24 @@
 //! The load's own randomness: a seeded generator, so that a seed names a run.
 
-/// xoshiro256++, seeded by splitmix64.
+use rand_xoshiro::Xoshiro256PlusPlus;
+use rand_xoshiro::rand_core::{RngCore as _, SeedableRng as _};
+
+/// Choices from a generator that is the same on every machine.
 #[derive(Clone, Debug)]
-pub struct Rng {
-    state: [u64; 4],
-}
+pub struct Rng(Xoshiro256PlusPlus);
 
 impl Rng {
     /// The generator of a seed, for one use of it: streams of one seed are independent.
     #[must_use]
     pub fn new(seed: u64, stream: u64) -> Self {
-        let mut mixed = seed ^ stream.wrapping_mul(0xd134_2543_de82_ef95).rotate_left(17);
-        Self { state: std::array::from_fn(|_| splitmix(&mut mixed)) }
+        Self(Xoshiro256PlusPlus::seed_from_u64(
+            seed ^ stream.wrapping_mul(0xd134_2543_de82_ef95).rotate_left(17),
+        ))
     }
 
     /// The next 64 bits.
     pub fn bits(&mut self) -> u64 {
-        let [a, b, c, d] = &mut self.state;
-        let drawn = a.wrapping_add(*d).rotate_left(23).wrapping_add(*a);
-        let shifted = *b << 17;
-        *c ^= *a;
-        *d ^= *b;
-        *b ^= *c;
-        *a ^= *d;
-        *c ^= shifted;
-        *d = d.rotate_left(45);
-        drawn
+        self.0.next_u64()
     }
 
     /// A number below `bound`; 0 where that is 0.
@@ -75,14 +68,6 @@ impl Rng {
         }
         bytes
     }
-}
-
-fn splitmix(state: &mut u64) -> u64 {
-    *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let mut mixed = *state;
-    mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    mixed ^ (mixed >> 31)
 }
 
 #[cfg(test)]
