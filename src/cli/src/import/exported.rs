@@ -111,7 +111,7 @@ pub(crate) fn line(address: &Address, record: &Portable) -> String {
     if let PortableRequest::Known(Forms { fingerprint: Fingerprint { algorithm, digest }, exact }) =
         record.request
     {
-        let exact = exact.map(|it| hex::encode(it));
+        let exact = exact.map(hex::encode);
         line.fingerprint = Some(Print { algorithm, digest: hex::encode(digest), exact });
     }
     let ms = |time: Option<LogTime>| time.map(|it| it.0);

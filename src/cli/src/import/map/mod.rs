@@ -321,8 +321,7 @@ impl Direct {
             }
             RequestForm::Bytes => fingerprint::bytes(&value.bytes()?).into(),
             RequestForm::Fingerprint => {
-                let text =
-                    value.decoded()?.map_or_else(|| value.text().trim().to_owned(), |it| hex::encode(it));
+                let text = value.decoded()?.map_or_else(|| value.text().trim().to_owned(), hex::encode);
                 values::fingerprint(&text)
                     .map_err(|why| value.blame(bad(format!("is no fingerprint: {why}"))))?
                     .into()
