@@ -154,18 +154,6 @@ async fn ready(nodes: &TestCluster) -> Result<()> {
     Ok(())
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn one_fast_slice_is_not_full_speed() {
-        let slices = [(1.0, 0.2), (2.0, 1.0), (3.0, 0.3), (4.0, 0.9), (5.0, 0.85), (6.0, 1.0)];
-        let found: Vec<_> = (1..=6).map(|count| full_speed_from(&slices[..count])).collect();
-        assert_eq!(found, [None, None, None, None, None, Some(4.0)]);
-    }
-}
-
 /// A claim of a new key on each shard, all at once.
 async fn write_everywhere(store: &Hapax) -> Result<()> {
     let mut left: BTreeSet<usize> = (0..store.shards()).collect();
@@ -196,4 +184,16 @@ async fn stop_all(bench: &Bench) -> Result<()> {
         ensure!(status.success(), "a node stopped with {status}");
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_fast_slice_is_not_full_speed() {
+        let slices = [(1.0, 0.2), (2.0, 1.0), (3.0, 0.3), (4.0, 0.9), (5.0, 0.85), (6.0, 1.0)];
+        let found: Vec<_> = (1..=6).map(|count| full_speed_from(&slices[..count])).collect();
+        assert_eq!(found, [None, None, None, None, None, Some(4.0)]);
+    }
 }

@@ -1,22 +1,23 @@
 //! The rules that differ between [command formats](crate::command::FORMAT).
 //!
-//! Contract: nothing else in this crate compares a format with a number. No rule here can be deleted: a killed node has acknowledged
+//! Contract: nothing else compares a format with a number; a tidy test checks that. No rule here can be deleted: a killed node has acknowledged
 //! entries that only its log holds, and under newer rules a claim that was refused could become a grant.
 
 /// The rules by which a command of one format is applied.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct FormatRules(u8);
+pub struct FormatRules(u8);
 
 /// Each rule with the first format that has it.
 macro_rules! rules {
     ($($(#[$doc:meta])+ $name:ident: $first:literal,)+) => {
         impl FormatRules {
             /// The rules of a format.
-            pub(crate) const fn of(format: u8) -> Self {
+            #[must_use]
+            pub const fn of(format: u8) -> Self {
                 Self(format)
             }
 
-            $($(#[$doc])+ pub(crate) const fn $name(self) -> bool {
+            $($(#[$doc])+ #[must_use] pub const fn $name(self) -> bool {
                 self.0 >= $first
             })+
         }
@@ -70,6 +71,8 @@ rules! {
     feeds_whole_records: 4,
     /// A feed names the term and the time of the entry at its cursor.
     feeds_positions: 4,
+    /// A feed follows a shard of its source through a [split](crate::split).
+    feeds_follow_splits: 4,
 
     /// A claim that says nothing about the mark lapses into doubt.
     doubts_without_mark: 5,

@@ -22,7 +22,7 @@ pub mod digest;
 pub mod error;
 pub mod facts;
 pub mod fingerprint;
-mod formats;
+pub mod formats;
 pub mod forms;
 mod invariants;
 pub mod limits;

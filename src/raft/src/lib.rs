@@ -24,6 +24,7 @@ pub mod founding_record;
 pub mod log_time;
 pub mod map_edit;
 pub mod membership;
+mod migrate;
 pub mod router;
 pub mod rpc;
 pub mod shard;

@@ -9,7 +9,8 @@ use super::refusals::unavailable;
 use super::register::Register;
 use super::rules::{self, Entry, Event, FeedProgress, Known, KnownRoute, LastReport, Ledger, Phase};
 use super::spawn::StopOnDrop;
-use hapax_core::regions::{RouteTable, losses};
+use hapax_core::formats::FormatRules;
+use hapax_core::regions::RouteTable;
 use hapax_core::{META_SHARD, Refusal, WallTime};
 use hapax_host::stop::StopFlag;
 use hapax_raft::base::policies::ActivePolicies;
@@ -264,8 +265,9 @@ impl Coordinator {
 
     /// The time by which the shards of this node judge horizons.
     pub(super) fn time_of_horizons(&self) -> WallTime {
-        let confirmed =
-            self.confirmed_time().filter(|_| self.region.context().links.format() >= losses::FORMAT);
+        let confirmed = self
+            .confirmed_time()
+            .filter(|_| FormatRules::of(self.region.context().links.format()).every_loss_is_a_gap());
         time_of_horizons(self.region.latest_log_time(), self.region.now(), confirmed)
     }
 

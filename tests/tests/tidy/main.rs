@@ -5,6 +5,7 @@ mod bugs;
 mod crates;
 mod docs;
 mod folders;
+mod formats;
 mod imports;
 mod layout;
 mod seams;

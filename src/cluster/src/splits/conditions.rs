@@ -1,8 +1,9 @@
 //! What a driver waits for before `Begin`, and before the first `Drop`.
 
 use futures_util::future::join_all;
+use hapax_core::formats::FormatRules;
 use hapax_core::regions::{Duty, ShardRoute};
-use hapax_core::split::{self, Attempt};
+use hapax_core::split::Attempt;
 use hapax_raft::shard::context::Context;
 use hapax_raft::shard::replica::Replica;
 use hapax_wire::ids::NodeId;
@@ -29,7 +30,7 @@ pub(super) async fn before_begin(
     attempt: Attempt,
 ) -> Result<(), String> {
     // P13: an earlier release could not follow the fork of its feed.
-    if let Some(it) = fed_routes(parent).iter().find(|it| it.format < split::FORMAT) {
+    if let Some(it) = fed_routes(parent).iter().find(|it| !FormatRules::of(it.format).feeds_follow_splits()) {
         return Err(format!("the upgrade of the region {}", it.route.region(it.side.other())));
     }
 

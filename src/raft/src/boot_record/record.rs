@@ -26,9 +26,6 @@ const CONFIG: Configuration<LittleEndian, Varint, Limit<BYTES_MAX>> =
 /// How much the log of a copy may grow, in steps of `written`, while a peer briefly takes it for the node.
 const COPY_GROWTH_MAX: u64 = 4;
 
-/// The bytes that earlier versions stored instead.
-const LEGACY_BYTES: &[u8] = b"born";
-
 /// The addresses that a node reports for itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Addresses {
@@ -216,7 +213,7 @@ impl Record {
     /// [`RecordError`].
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
         match bytes.split_first() {
-            _ if bytes == LEGACY_BYTES => Ok(Self::default()),
+            _ if crate::migrate::is_bare_boot_record(bytes) => Ok(Self::default()),
             Some((&VERSION, body)) => {
                 let decoded = bincode::decode_from_slice(body, CONFIG).map_err(|_| RecordError::Damaged)?;
                 Some(decoded)
@@ -600,7 +597,7 @@ mod tests {
         let hex: String = record.encode().iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!(hex, "01010109010001fc00000200010108000103683a3103683a3200");
         assert_eq!(Record::decode(&record.encode()), Ok(record));
-        assert_eq!(Record::decode(LEGACY_BYTES), Ok(Record::default()));
+        assert_eq!(Record::decode(b"born"), Ok(Record::default()));
         assert_eq!(Record::decode(&[2, 0]), Err(RecordError::Version(2)));
         assert_eq!(Record::decode(&[VERSION, 0, 0, 0, 0]), Err(RecordError::Damaged));
     }

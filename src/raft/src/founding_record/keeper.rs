@@ -5,6 +5,7 @@
 
 use super::record::{Record, learn, yield_to};
 use crate::base::config::NodeConfig;
+use crate::migrate::lacks_id;
 use hapax_core::{ErrorCode, Refusal};
 use hapax_wire::founding::{Founder, FoundingId, NodeState, Side, Stage, Winner};
 use hapax_wire::ids::NodeId;
@@ -222,7 +223,7 @@ impl Keeper {
         let invalid = |why: &str| Refusal::definite(ErrorCode::Invalid, why);
         self.change(|inner| match &mut inner.state.side {
             None => Err(invalid("the node has no cluster")),
-            Some(own) if is_kept && ![winner.rank.founding.id, FoundingId::FIRST].contains(&own.id()) => {
+            Some(own) if is_kept && own.id() != winner.rank.founding.id && !lacks_id(own.id()) => {
                 Err(invalid("the node belongs to another founding"))
             }
             Some(own) if is_kept => {

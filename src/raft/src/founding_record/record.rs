@@ -5,6 +5,7 @@
 //! of a cluster come to the same record in whatever order they meet.
 
 use crate::base::atomic_file::{AtomicFileError, Kind};
+use crate::migrate::lacks_id;
 use bincode::{Decode, Encode};
 use hapax_store::disk::Disk;
 use hapax_wire::founding::{Founding, FoundingId, NodeState, Rank, Side, Winner};
@@ -62,15 +63,15 @@ pub(super) fn learn(own: &mut Side, peer: &NodeState) {
     let Some(theirs) = &peer.side else { return };
     if !own.is_rival_of(theirs) {
         let known = [own.rank.founding, theirs.rank.founding].into_iter();
-        own.rank.founding = known.filter(|it| it.id != FoundingId::FIRST).min().unwrap_or_default();
+        own.rank.founding = known.filter(|it| !lacks_id(it.id)).min().unwrap_or_default();
         own.rank.kept_ms = own.rank.kept_ms.max(theirs.rank.kept_ms);
         if let Some(winner) = theirs.stopped_for() {
             yield_to(own, winner);
         }
     } else if let Some(winner) = theirs.stopped_for() {
         // Two clusters may know of each other only through a third, which has stopped.
-        let is_third = winner.rank.founding.id != own.id() && own.id() != FoundingId::FIRST;
-        if is_third && winner.rank.founding.id != FoundingId::FIRST && winner.rank.precedes(own.rank) {
+        let is_third = winner.rank.founding.id != own.id() && !lacks_id(own.id());
+        if is_third && !lacks_id(winner.rank.founding.id) && winner.rank.precedes(own.rank) {
             yield_to(own, winner);
         }
     } else if let Some(winner) = peer.as_winner().filter(|_| theirs.has_quorum && theirs.outranks(own)) {

@@ -25,7 +25,7 @@ use crate::shard::serve::stopwatch::Stopwatch;
 use crate::shard::tasks::health_watch;
 use follow::Proxy;
 use futures_util::future::BoxFuture;
-use hapax_core::regions::losses;
+use hapax_core::formats::FormatRules;
 use hapax_core::{
     Access, Answer, Command, Dated, ErrorCode, LeaderHint, LogTime, META_SHARD, Prepared, ReadRights,
     Refusal, Reply, Trace, Verb, WallTime, prepare_request,
@@ -305,7 +305,7 @@ impl Router {
                         claim.forgotten_at = Some(LogTime::ZERO);
                     }
                 }
-                if format >= losses::FORMAT {
+                if FormatRules::of(format).every_loss_is_a_gap() {
                     self.note_gaps(shard, &mut command, (policies, known));
                 }
                 (Work::Command { command: Box::new(command), quota }, wait_ms)

@@ -43,7 +43,7 @@ impl Router {
     }
 
     /// Whether the changes of an attempt's slice are kept from this node's replica of the parent now.
-    pub fn is_held(&self, attempt: Attempt) -> bool {
+    pub fn is_paused(&self, attempt: Attempt) -> bool {
         self.paused_until.lock().get(&attempt.child().shard()).is_some_and(|until| Instant::now() < *until)
     }
 }

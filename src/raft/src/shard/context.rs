@@ -18,6 +18,7 @@ use crate::shard::serve::group_commit::GroupCommit;
 use crate::shard::serve::payload_memory::Payloads;
 use crate::transport::links::Links;
 use hapax_core::META_SHARD;
+use hapax_core::formats::FormatRules;
 use hapax_core::regions::losses;
 use hapax_host::env::Env;
 use hapax_store::log::Log;
@@ -91,7 +92,7 @@ impl Context {
     #[must_use]
     pub fn format(&self) -> u8 {
         let format = self.links.format();
-        if format < losses::FORMAT && self.map.now().losses().is_some() {
+        if !FormatRules::of(format).every_loss_is_a_gap() && self.map.now().losses().is_some() {
             return self.links.note_format(losses::FORMAT);
         }
         format

@@ -1,7 +1,8 @@
 //! What a coordinator knows without storing it. The next one learns it again.
 
 use super::entry::{Entry, Phase};
-use hapax_core::regions::{Duty, Extension, Gap, RouteTable, losses};
+use hapax_core::formats::FormatRules;
+use hapax_core::regions::{Duty, Extension, Gap, RouteTable};
 use hapax_core::{Token, WallTime};
 use hapax_wire::region::Report;
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,7 +67,7 @@ pub(crate) struct FeedProgress {
 impl Known {
     /// Rule 30: a gap for records that this region knows itself to lack. A held cluster stores it as an assumed one.
     pub(super) fn showing(&self, gap: Gap) -> Gap {
-        if self.format >= losses::FORMAT { gap.shown() } else { gap }
+        if FormatRules::of(self.format).every_loss_is_a_gap() { gap.shown() } else { gap }
     }
 
     /// Rules 20 and 25: whether a member has an extension of this region that it cannot have got from this ledger. Each is stored

@@ -10,6 +10,7 @@ use crate::leaders::TASK_TIMEOUT;
 use crate::refusals::{invalid, is_removed_by_force, unavailable, unexpected_reply};
 use crate::rules::{self, Entry, Event, Ledger, Phase};
 use futures_util::future::join_all;
+use hapax_core::formats::FormatRules;
 use hapax_core::regions::orders::RouteChange;
 use hapax_core::regions::{Duty, Prefix, Route, RouteSettings, RouteTable, Side};
 use hapax_core::{ErrorCode, Refusal};
@@ -119,7 +120,7 @@ async fn gather(coordinator: &Coordinator, entry: &Entry) -> Result<(), Refusal>
 
     // P13 of splits.
     let format = coordinator.entry(entry.route().id).map_or(0, |it| it.format());
-    if coordinator.region.context().map.now().grows() && format < hapax_core::split::FORMAT {
+    if coordinator.region.context().map.now().grows() && !FormatRules::of(format).feeds_follow_splits() {
         return Err(Refusal::definite(
             ErrorCode::Version,
             "the shards of this region split: upgrade the standby first",

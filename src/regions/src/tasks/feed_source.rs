@@ -8,8 +8,9 @@ use crate::leaders;
 use crate::local::{LocalRegion, millis};
 use crate::refusals::unavailable;
 use crate::rules::fork::{self, Fork};
+use hapax_core::formats::FormatRules;
 use hapax_core::regions::{Losses, RegionVerb, ShardRoute, Side};
-use hapax_core::split::{self, ShardSplit, Slice};
+use hapax_core::split::{ShardSplit, Slice};
 use hapax_core::{
     Address, Batch, ClockLag, Command, ErrorCode, LogTime, META_SHARD, Record, Refusal, Token, Verb,
     WallTime, protect,
@@ -80,7 +81,7 @@ pub(crate) async fn batch(
     let own =
         meta.split.served(state.shard, founded).ok_or_else(|| unavailable("the shard is being split"))?;
     let fork = fork::fork(asked, &pull.cursor, own, meta.split.get(), seeded);
-    if fork != Fork::Own && route.format < split::FORMAT {
+    if fork != Fork::Own && !FormatRules::of(route.format).feeds_follow_splits() {
         return Err(Refusal::definite(ErrorCode::Version, "the shards have split: upgrade the standby"));
     }
 

@@ -6,7 +6,8 @@
 use super::sweeps;
 use crate::local::LocalRegion;
 use crate::refusals::{invalid, unexpected_reply};
-use hapax_core::regions::{Closing, GapStatus, Losses, Prefix, losses};
+use hapax_core::formats::FormatRules;
+use hapax_core::regions::{Closing, GapStatus, Losses, Prefix};
 use hapax_core::{ErrorCode, Refusal, Token};
 use hapax_raft::map_edit::{EditError, MAP_CHANGE_TIMEOUT, edit_with, read_newest};
 use hapax_wire::peer::routes::{Chore, RoutesReply, ShardFacts, Task};
@@ -70,7 +71,7 @@ async fn order(
     under: &Prefix,
     change: impl Fn(&mut Losses) + Sync,
 ) -> Result<(), Refusal> {
-    if region.context().format() < losses::FORMAT {
+    if !FormatRules::of(region.context().format()).every_loss_is_a_gap() {
         return Err(Refusal::definite(
             ErrorCode::Version,
             "this command needs all nodes upgraded, and none held",

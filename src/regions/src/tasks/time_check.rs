@@ -4,7 +4,7 @@
 
 use crate::leaders::TASK_TIMEOUT;
 use crate::local::LocalRegion;
-use hapax_core::regions::losses;
+use hapax_core::formats::FormatRules;
 use hapax_core::{Ahead, META_SHARD};
 use hapax_wire::peer::routes::{RoutesReply, Task};
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub(crate) async fn run(region: Arc<LocalRegion>) {
     let context = region.context();
     loop {
         let is_ahead = Ahead::between(region.latest_log_time(), region.now()).is_noticed();
-        if is_ahead && context.links.format() >= losses::FORMAT {
+        if is_ahead && FormatRules::of(context.links.format()).every_loss_is_a_gap() {
             let asked_boot_ms = context.env.clock.boot_ms();
             if let Ok(RoutesReply::Time(time)) = region.ask(META_SHARD, Task::Time, TASK_TIMEOUT).await {
                 context.routes.confirmed.note(time, asked_boot_ms);

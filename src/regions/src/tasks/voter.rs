@@ -8,6 +8,7 @@ use super::{removed, sweeps};
 use crate::coordinator::{Coordinator, SEAL_TIMEOUT};
 use crate::refusals::{invalid, removed_by_force, unavailable};
 use crate::rules::{Entry, Event, Ledger, Phase, Sender};
+use hapax_core::formats::FormatRules;
 use hapax_core::regions::{RouteTable, Side};
 use hapax_core::{ErrorCode, Refusal};
 use hapax_wire::region::{Ballot, Join, RegionAsk, RegionReply, RouteRequest};
@@ -107,7 +108,7 @@ async fn join(coordinator: &Coordinator, from: &str, join: Join) -> Result<Regio
     // P13 of splits: an earlier release could not follow this region's feeds once it is the standby.
     if side.is_some() && coordinator.entry(id).is_none() && region.context().map.now().grows() {
         let home = region.links_to(from, &prefix)?.votes.describe(&prefix, JOIN_TIMEOUT / 2).await?;
-        if home.format < hapax_core::split::FORMAT {
+        if !FormatRules::of(home.format).feeds_follow_splits() {
             return Err(invalid(format!("its shards split: upgrade the region {from} first")));
         }
     }

@@ -7,22 +7,22 @@
 //! The files' slices have each address exactly once. They need not fit the map, since shards may split while they are saved.
 
 pub mod clock_lags;
+mod manifest;
 pub mod parallel;
 pub mod routes;
 pub mod series;
 
+pub use manifest::{Manifest, ShardFile};
+
 use crate::text::sha256;
 use anyhow::{Context as _, bail, ensure};
 use clock_lags::ClockLags;
-use hapax_core::WallTime;
-use hapax_core::split::Slice;
 use hapax_store::disk::{Disk as _, RealDisk, read_file, replace_file};
 use hapax_store::records::SnapshotReader;
 use hapax_store::records::snapshot::CHUNK_BYTES_MAX;
 use hapax_wire::founding::FoundingId;
 use hapax_wire::map::{MAP_BYTES_MAX, Map};
 use routes::RouteCopy;
-use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::fs::{DirBuilder, File};
 use std::io::{self, BufRead as _, BufReader, Read as _};
@@ -32,84 +32,6 @@ use std::path::{Path, PathBuf};
 const MANIFEST: &str = "manifest.json";
 const MANIFEST_BYTES_MAX: usize = 1 << 20;
 const MAP: &str = "map";
-/// The format of a backup in which a shard has split. Earlier releases read only the other one.
-const FORMAT: u32 = 2;
-const FORMAT_UNSPLIT: u32 = 1;
-
-/// The contents of a complete backup.
-#[derive(Debug, Deserialize, Serialize)]
-pub struct Manifest {
-    format: u32,
-    /// The id of the cluster.
-    cluster: String,
-    /// The founding of the cluster, unless its version did not report one. A cluster with another one has other records.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub founding: Option<String>,
-    /// Everything acknowledged before this time is in the backup; ms since 1970.
-    pub began_ms: u64,
-    map_sha256: String,
-    /// The data shards, by number.
-    pub shards: Vec<ShardFile>,
-    /// What it has of each region route. For their tenants, this takes the place of `began_ms`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub routes: Vec<RouteCopy>,
-    #[serde(default)]
-    lags: ClockLags,
-    /// Where clients reached the nodes. A restore checks that none of them still answers.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub client_addrs: Vec<String>,
-}
-
-impl Manifest {
-    /// The number of records in all shards.
-    pub fn records(&self) -> u64 {
-        self.shards.iter().map(|file| file.records).fold(0, u64::saturating_add)
-    }
-
-    /// The slice of each file, in a cluster that was founded with this many shards; `None` unless they cover all addresses.
-    pub fn slices(&self, founded: u32) -> Option<Vec<Slice>> {
-        let slices = self.shards.iter().map(|file| file.slice(founded)).collect::<Option<Vec<_>>>()?;
-        Slice::cover(slices.iter().copied(), founded).then_some(slices)
-    }
-
-    /// It has all that was acknowledged before this time; `None` if a copy of a route is partial or has a gap.
-    pub(crate) fn whole_until(&self) -> Option<WallTime> {
-        let copies = self.routes.iter().map(|copy| copy.reached_ms.filter(|_| copy.gap_ends_ms.is_empty()));
-        copies.fold(Some(self.began_ms), Option::min).map(WallTime)
-    }
-
-    /// The size of the files of all shards.
-    pub fn bytes(&self) -> u64 {
-        self.shards.iter().map(|file| file.bytes).fold(0, u64::saturating_add)
-    }
-}
-
-/// The contents of one shard's file.
-#[derive(Clone, Debug, Deserialize, PartialEq, Eq, Serialize)]
-pub struct ShardFile {
-    /// The shard.
-    pub shard: u32,
-    /// It has the addresses whose hash, divided by this, leaves the shard's number. Absent unless it has taken part in a split.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    modulus: Option<u32>,
-    /// The number of its records, without those that it has given to another shard.
-    pub records: u64,
-    /// The size of the file.
-    pub bytes: u64,
-    /// The last entry applied.
-    index: u64,
-    /// The log time of that entry.
-    pub log_time_ms: u64,
-    pub(crate) epoch: u8,
-    sha256: String,
-}
-
-impl ShardFile {
-    /// Its addresses, in a cluster that was founded with this many shards.
-    pub fn slice(&self, founded: u32) -> Option<Slice> {
-        Slice::new(self.shard, self.modulus.unwrap_or(founded)).ok()
-    }
-}
 
 /// The cluster that a backup is of.
 pub struct Origin<'a> {
@@ -217,7 +139,7 @@ impl Backup {
         replace_file(&RealDisk, &self.0.join(MAP), &bytes)?;
         let (cluster, map_sha256) = (map.cluster.to_string(), sha256(&bytes));
         let founding = founding.map(|id| id.to_string());
-        let format = if shards.iter().any(|file| file.modulus.is_some()) { FORMAT } else { FORMAT_UNSPLIT };
+        let format = Manifest::format_for(&shards);
         let manifest =
             Manifest { format, cluster, founding, began_ms, map_sha256, shards, routes, lags, client_addrs };
         ensure!(
@@ -249,11 +171,7 @@ impl Backup {
             text => text.context(MANIFEST)?,
         };
         let manifest: Manifest = serde_json::from_slice(&text).context(MANIFEST)?;
-        ensure!(
-            (FORMAT_UNSPLIT..=FORMAT).contains(&manifest.format),
-            "the backup has format {}; this program reads {FORMAT}",
-            manifest.format
-        );
+        manifest.check_format()?;
         let bytes = read_file(&RealDisk, &self.0.join(MAP), MAP_BYTES_MAX).context(MAP)?;
         ensure!(sha256(&bytes) == manifest.map_sha256, "the file {MAP} does not match {MANIFEST}");
         let map = Map::from_bytes(&bytes)?;

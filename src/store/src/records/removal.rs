@@ -18,7 +18,7 @@
 
 use super::catalog::{CATALOG, Generation, space_name};
 use super::durable_positions::{DurablePosition, durable_spaces};
-use super::engine::names::is_unnamed;
+use super::engine::migrate::keyspace_names::is_unnamed;
 use super::engine::unreadable::IdleDatabase;
 use super::engine::{EngineKind, EngineSpace, RecordEngine};
 use super::error::StoreError;

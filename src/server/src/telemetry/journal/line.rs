@@ -9,7 +9,7 @@ use crate::telemetry::report::AnswerLine;
 use crate::text::times::span;
 use hapax_core::facts::How;
 use hapax_core::reply::{Ended, Granted, Mismatch};
-use hapax_core::{Basis, ErrorCode, Event, Refusal, Reply};
+use hapax_core::{Basis, Event, Refusal, Reply};
 use hapax_raft::base::served::Served;
 use std::borrow::Cow;
 use std::fmt::{self, Write as _};

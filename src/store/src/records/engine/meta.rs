@@ -7,13 +7,13 @@
 //!
 //! Contract of [`prepare`]:
 //! - fjall gives out no id that the meta keyspace mentions.
-//! - Every directory that must be kept has its name (see `names`), and no merge can change that.
+//! - Every directory that must be kept has its name (see `migrate::keyspace_names`), and no merge can change that.
 //! - It can be interrupted anywhere and repeated. It needs disk space only to fix names.
 
 use super::fjall::failed_to_read;
 use super::guard::guarded;
 use super::inspect::{KEYSPACES, MANIFEST_POINTER, META_ID, keyspace_dirs};
-use super::names::{self, History, is_unnamed};
+use super::migrate::keyspace_names::{self, History, is_unnamed};
 use crate::records::error::StoreError;
 use lsm_tree::{AbstractTree, AnyTree, InternalValue, SeqNo, SequenceNumberCounter, Slice};
 use std::collections::BTreeMap;
@@ -47,7 +47,7 @@ pub(super) fn prepare(dir: &Path, needed: &[String]) -> Result<SeqNo, StoreError
         let meta = Meta::open(&directories[&META_ID]).map_err(failed)?;
         let histories = meta.histories().map_err(failed)?;
         let whole = histories.iter().filter(|(id, _)| directories.get(id).is_some_and(|it| has_manifest(it)));
-        let decided = names::decide(&whole.map(|(id, history)| (*id, history)).collect(), needed);
+        let decided = keyspace_names::decide(&whole.map(|(id, history)| (*id, history)).collect(), needed);
         check_nothing_is_lost(&directories, &histories, &decided, needed)?;
         restore(&meta, &directories, &histories, &decided)?;
         if let Some(highest) = histories.keys().next_back() {

@@ -25,7 +25,7 @@ mod memory;
 mod merger;
 mod merges;
 mod meta;
-pub(super) mod names;
+pub(super) mod migrate;
 pub(super) mod sled;
 pub(super) mod unreadable;
 pub(super) mod windows;

@@ -21,16 +21,16 @@ pub(in crate::records) fn is_unnamed(name: &str) -> bool {
 
 /// What the meta keyspace has about one id.
 #[derive(Clone, Debug, Default)]
-pub(super) struct History {
+pub(in crate::records::engine) struct History {
     /// Each name or tombstone with its sequence number, ascending.
-    pub(super) changes: Vec<(u64, Option<String>)>,
+    pub(in crate::records::engine) changes: Vec<(u64, Option<String>)>,
     /// The name that fjall reads now.
-    pub(super) visible: Option<String>,
+    pub(in crate::records::engine) visible: Option<String>,
 }
 
 impl History {
     /// Whether the sequence numbers form a valid history, so that no merge changes the visible name.
-    pub(super) fn is_ordered(&self) -> bool {
+    pub(in crate::records::engine) fn is_ordered(&self) -> bool {
         let alternates = self.changes.iter().enumerate().all(|(n, (_, name))| name.is_some() == (n % 2 == 0));
         let ascends = self.changes.is_sorted_by(|(a, _), (b, _)| a < b);
         alternates
@@ -39,12 +39,12 @@ impl History {
     }
 
     /// Whether every keyspace with this id was dropped.
-    pub(super) fn is_dropped(&self) -> bool {
+    pub(in crate::records::engine) fn is_dropped(&self) -> bool {
         2 * self.changes.iter().filter(|(_, name)| name.is_none()).count() >= self.changes.len()
     }
 
     /// The names that the id has had.
-    pub(super) fn names(&self) -> BTreeSet<&str> {
+    pub(in crate::records::engine) fn names(&self) -> BTreeSet<&str> {
         self.changes.iter().filter_map(|(_, name)| name.as_deref()).collect()
     }
 
@@ -66,7 +66,10 @@ enum Evidence {
 }
 
 /// The names of the `directories` that must be kept. The `needed` spaces hold records that no log may have any more.
-pub(super) fn decide(directories: &BTreeMap<u64, &History>, needed: &[String]) -> BTreeMap<u64, String> {
+pub(in crate::records::engine) fn decide(
+    directories: &BTreeMap<u64, &History>,
+    needed: &[String],
+) -> BTreeMap<u64, String> {
     let mut decided = Decided::default();
     // Of two directories with one name, the later one replaced the other.
     for (id, history) in directories.iter().rev().filter(|(_, history)| !history.is_dropped()) {

@@ -11,6 +11,7 @@ pub(in crate::records) mod rows;
 
 use self::rows::{Change, Frame, RowFile};
 use super::guard::guarded;
+use super::migrate::sled_database;
 use super::{BatchRow, EngineConfig, EngineSpace, EngineView, RecordEngine, Rows, row_bytes};
 use crate::records::compaction::{self, Decision};
 use crate::records::error::StoreError;
@@ -25,14 +26,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The tree that sled always creates; it is not used.
-const DEFAULT_TREE: &[u8] = b"__sled__default";
 /// The prefix of the trees' directories. Each opening has its own, because sled removes a directory some time after
 /// closing it.
 const TREES: &str = "trees-";
-/// The directory of a database of earlier versions, which had no row file, and the prefixes of its files.
-const EARLIER: &str = "db";
-const EARLIER_FILES: [&str; 4] = [EARLIER, "blobs", "conf", "snap."];
 /// How much of the row file is read before the rows are inserted into the trees, bytes.
 const READ_BYTES: usize = 32 << 20;
 /// The approximate size of a frame when all rows are rewritten, bytes.
@@ -85,12 +81,9 @@ impl SledEngine {
         // Done before anything needs disk space.
         remove(dir, &[TREES, rows::UNFINISHED]).map_err(failed)?;
         if !rows::is_in(dir)? {
-            RowFile::write(dir, 1, |append| match dir.join(EARLIER).is_file() {
-                true => copy_earlier(dir, config, append),
-                false => Ok(()),
-            })?;
+            RowFile::write(dir, 1, |append| sled_database::copy_rows(dir, config, append))?;
         }
-        keep_earlier_versions_out(dir).map_err(failed)?;
+        sled_database::remove(dir).map_err(failed)?;
         let trees = open_trees(dir, config)?;
         let (open, read) = (BTreeMap::new(), BTreeMap::new());
         let mut spaces = Spaces { trees: trees.clone(), open, last: 0, read, read_bytes: 0 };
@@ -179,29 +172,8 @@ impl Spaces {
     }
 }
 
-/// Passes the rows of an earlier version's database, which had no row file, to `append`.
-fn copy_earlier(
-    dir: &Path,
-    config: &EngineConfig,
-    append: &mut dyn FnMut(Frame) -> Result<(), StoreError>,
-) -> Result<(), StoreError> {
-    let earlier = guarded("open the database", || {
-        let config =
-            sled::Config::new().path(dir).cache_capacity(config.block_cache_bytes).flush_every_ms(None);
-        config.open().map_err(|error| failed("open the database", error))
-    })?;
-    let names = earlier.tree_names().into_iter().filter(|name| name.as_ref() != DEFAULT_TREE);
-    for (space, name) in (1..).zip(names) {
-        let tree = guarded("open a tree", || {
-            earlier.open_tree(&name).map_err(|error| failed("open a tree", error))
-        })?;
-        append_all(space, &String::from_utf8_lossy(&name), &tree, append)?;
-    }
-    Ok(())
-}
-
 /// Passes all rows of a space to `append`.
-fn append_all(
+pub(super) fn append_all(
     space: u32,
     name: &str,
     tree: &sled::Tree,
@@ -239,20 +211,7 @@ fn open_trees(dir: &Path, config: &EngineConfig) -> Result<sled::Db, StoreError>
     })
 }
 
-/// Removes the database of an earlier version, whose rows are all in the row file, and puts a directory in its place.
-/// An earlier version cannot open that and refuses to start. Otherwise it would create a new database, which the next
-/// upgrade would consider already copied, and remove.
-fn keep_earlier_versions_out(dir: &Path) -> std::io::Result<()> {
-    let earlier = dir.join(EARLIER);
-    if earlier.is_dir() {
-        return Ok(());
-    }
-    remove(dir, &EARLIER_FILES)?;
-    fs::create_dir(earlier)?;
-    rows::sync_dir(dir)
-}
-
-fn remove(dir: &Path, prefixes: &[&str]) -> std::io::Result<()> {
+pub(super) fn remove(dir: &Path, prefixes: &[&str]) -> std::io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
         if !prefixes.iter().any(|prefix| entry.file_name().as_encoded_bytes().starts_with(prefix.as_bytes()))
@@ -273,7 +232,7 @@ fn remove(dir: &Path, prefixes: &[&str]) -> std::io::Result<()> {
     Ok(())
 }
 
-fn failed(doing: &'static str, error: sled::Error) -> StoreError {
+pub(super) fn failed(doing: &'static str, error: sled::Error) -> StoreError {
     match error {
         sled::Error::Io(error) => StoreError::io(doing, error),
         sled::Error::CollectionNotFound(_) => StoreError::Closed,
@@ -518,7 +477,7 @@ mod tests {
         earlier.flush().unwrap();
         drop((tree, earlier));
         // sled's threads hold its lock beyond the drop.
-        std::fs::File::open(dir.path().join(EARLIER)).unwrap().lock().unwrap();
+        std::fs::File::open(dir.path().join(sled_database::EARLIER)).unwrap().lock().unwrap();
         for _ in 0..2 {
             let engine = SledEngine::open(dir.path(), &EngineConfig::default()).unwrap();
             assert_eq!(engine.space_names().unwrap(), ["space"]);

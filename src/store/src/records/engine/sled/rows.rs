@@ -46,7 +46,7 @@ pub(super) enum Change {
 }
 
 /// A frame under construction.
-pub(super) struct Frame(Vec<u8>);
+pub(in crate::records::engine) struct Frame(Vec<u8>);
 
 impl Frame {
     fn new(kind: u8, space: u32) -> Self {
@@ -465,7 +465,7 @@ fn remove_others(dir: &Path, number: u64) -> io::Result<()> {
     Ok(())
 }
 
-pub(super) fn sync_dir(dir: &Path) -> io::Result<()> {
+pub(in crate::records::engine) fn sync_dir(dir: &Path) -> io::Result<()> {
     File::open(dir)?.sync_all()
 }
 

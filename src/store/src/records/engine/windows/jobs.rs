@@ -97,7 +97,7 @@ impl Draft {
         self.replace_parts(places.start, 0..0, parts);
     }
 
-    fn replace_parts(&mut self, window: usize, places: Range<usize>, parts: NewParts) {
+    pub(super) fn replace_parts(&mut self, window: usize, places: Range<usize>, parts: NewParts) {
         let (entries, parts): (Vec<_>, Vec<_>) =
             parts.into_iter().map(|(entry, it)| (entry, Arc::new(it))).unzip();
         self.list.windows[window].splice(places.clone(), entries);
@@ -115,9 +115,9 @@ impl Draft {
 }
 
 /// One job in progress.
-struct Run<'a> {
-    space: &'a WindowedSpace,
-    work: &'a mut Work,
+pub(super) struct Run<'a> {
+    pub(super) space: &'a WindowedSpace,
+    pub(super) work: &'a mut Work,
     config: WindowConfig,
     now: LogTime,
     /// Whether it must not pause.
@@ -125,14 +125,14 @@ struct Run<'a> {
 }
 
 /// What surrounds the rows of a job.
-struct Place {
-    older: Range<usize>,
-    newer: Range<usize>,
-    kind: Kind,
+pub(super) struct Place {
+    pub(super) older: Range<usize>,
+    pub(super) newer: Range<usize>,
+    pub(super) kind: Kind,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
+pub(super) enum Kind {
     Seal,
     Windows,
     /// It ends once it has written this many bytes.
@@ -265,7 +265,7 @@ impl WindowedSpace {
 }
 
 impl Run<'_> {
-    fn facts<'a>(&'a self, list: &'a List) -> Facts<'a> {
+    pub(super) fn facts<'a>(&'a self, list: &'a List) -> Facts<'a> {
         let (room_bytes, spare_bytes) = self.space.room().unwrap_or_default();
         Facts {
             config: &self.config,
@@ -305,11 +305,6 @@ impl Run<'_> {
 
     fn seal_if_any(&mut self) -> Result<bool, StoreError> {
         if self.space.unsealed_bytes() == 0 { Ok(false) } else { self.seal().map(|()| true) }
-    }
-
-    fn convert_if_any(&mut self) -> Result<bool, StoreError> {
-        let is_converted = self.space.layout().list.moved.unconverted_after.is_none();
-        if is_converted { Ok(false) } else { self.convert().map(|()| true) }
     }
 
     fn reclaim_any(&mut self) -> Result<bool, StoreError> {
@@ -432,35 +427,13 @@ impl Run<'_> {
         self.space.commit(self.work, draft)
     }
 
-    fn convert(&mut self) -> Result<(), StoreError> {
-        let layout = self.space.layout();
-        let rows =
-            layout.unconverted_rows(self.space.head.view()?.as_ref(), Bound::Unbounded, Bound::Unbounded);
-        let bytes_max = self.facts(&layout.list).job_bytes_max();
-        let place = Place { older: 0..0, newer: 0..layout.windows.len(), kind: Kind::Conversion(bytes_max) };
-        let (mut draft, parts, stopped_at) =
-            self.rewrite(rows.unwrap_or_else(|| merge::newest(Vec::new())), place)?;
-
-        // No window has any of these keys, so they may go into the oldest one if they fit behind its last.
-        let oldest = layout.windows.first().and_then(|oldest| Some((oldest.0.len(), oldest.0.last()?)));
-        match oldest.zip(parts.first()) {
-            Some(((end, last), (_, first))) if last.last_key() < first.first_key() => {
-                draft.replace_parts(0, end..end, parts);
-            }
-            _ => draft.replace_windows(0..0, parts),
-        }
-        let is_done = stopped_at.is_none();
-        draft.list.moved.unconverted_after = stopped_at.map(Vec::from);
-        self.space.commit(self.work, draft)?;
-        if is_done {
-            tracing::info!(space = self.space.name, "converted the records to windows");
-        }
-        Ok(())
-    }
-
     /// Writes rows as parts. Returns a draft with the marks on older parts, the new parts, and the last key that was read if
     /// rows may be left.
-    fn rewrite(&mut self, rows: Rows, place: Place) -> Result<(Draft, NewParts, Option<Bytes>), StoreError> {
+    pub(super) fn rewrite(
+        &mut self,
+        rows: Rows,
+        place: Place,
+    ) -> Result<(Draft, NewParts, Option<Bytes>), StoreError> {
         let space = self.space;
         let mut unlisted = space.begin_parts(self.work)?;
         let layout = space.layout();

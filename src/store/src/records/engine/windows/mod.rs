@@ -21,9 +21,11 @@
 //! | `absent` | addresses that the filters have just denied |
 //! | `plan` | which job is due |
 //! | `jobs`, `rewrite`, `rewriter` | the steps of a job, its rows, and its thread |
+//! | `convert` | the job for rows from before windows |
 //! | `loader` | a snapshot's way into a window |
 
 mod absent;
+mod convert;
 mod ends;
 mod fuse;
 pub(super) mod head_key;
