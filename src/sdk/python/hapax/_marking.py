@@ -118,7 +118,7 @@ class Claimant:
         # `too_late` for the application's own `not_after_ms` must reach the application.
         if mark and claim.get("not_after_ms") is None and self._marks.are_usable:
             try:
-                if answer := self._marking.claim(lambda more, sends: self._call("claim", **claim | more, _sends=sends), self._timeout):
+                if answer := self._marking.claim(self._send_marking, self._timeout):
                     return answer
                 claim = {**claim, "timeout": max(self.sent + self._timeout - now(), 0.001)}
             except InFlight:
@@ -133,6 +133,9 @@ class Claimant:
                 if left_ms <= _HOLD_MS:
                     raise
             claim = self._claim
+
+    def _send_marking(self, members: Answer, sends: Sends) -> Answer:
+        return self._call("claim", **self._claim | members, _sends=sends)
 
     def close(self) -> None:
         """Gives the nonce up if it may have a marked grant without a holder."""
