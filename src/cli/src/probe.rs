@@ -2,6 +2,7 @@
 //!
 //! Contract: only the status 200 counts as yes.
 
+use anyhow::Context as _;
 use bytes::Bytes;
 use hapax_client::{Client, ClientConfig};
 use hapax_tls::{Identity, Port, Tls};
@@ -60,18 +61,18 @@ impl std::fmt::Display for No {
 /// Requests `/healthz` or `/readyz` from `host:port`.
 pub(crate) async fn ask(address: &str, path: &str, transport: Transport<'_>) -> Result<(), No> {
     let stream = hapax_tls::connect(address).await.map_err(|error| No::Unreachable(error.to_string()))?;
+    let in_http = |answer: anyhow::Result<_>| answer.context("it does not answer in HTTP");
     let asked = async {
         match transport {
-            Transport::Plain => get(stream, path).await,
-            Transport::Certified(tls) => get(tls.dial(Port::Http, stream).await?, path).await,
+            Transport::Plain => in_http(get(stream, path).await),
+            Transport::Certified(tls) => in_http(get(tls.dial(Port::Http, stream).await?, path).await),
             Transport::Unchecked => {
                 let name = ServerName::try_from("node.hapax.invalid").map_err(io::Error::other)?;
-                get(unchecked()?.connect(name, stream).await?, path).await
+                in_http(get(unchecked()?.connect(name, stream).await?, path).await)
             }
         }
     };
-    let (status, body) =
-        asked.await.map_err(|error| No::Unanswered(format!("it does not answer in HTTP: {error:#}")))?;
+    let (status, body) = asked.await.map_err(|error| No::Unanswered(format!("{error:#}")))?;
     judge(status, &body)
 }
 

@@ -11,10 +11,9 @@
 //! assert!(first_sent::parse("1645557742", now_ms).is_err());
 //! ```
 
-use chrono::DateTime;
+use chrono::{DateTime, NaiveDateTime, Utc, Weekday};
 use hapax_core::regions::key_time;
 use hapax_core::{Invalid, LogTime};
-use std::time::UNIX_EPOCH;
 use uuid::fmt::Hyphenated;
 use uuid::{Uuid, Variant, Version};
 
@@ -97,16 +96,19 @@ fn number(text: &str) -> Option<u64> {
 
 /// `2026-01-31T09:30:00.250+01:00`. A time before 1970 counts as 1970, which is too early as well.
 fn rfc_3339(text: &str) -> Option<u64> {
-    let time = DateTime::parse_from_rfc3339(text).ok()?;
-    // A leap second counts as the one before: an earlier time is the safer one.
-    let ms = time.timestamp() * 1000 + i64::from(time.timestamp_subsec_millis() % 1000);
-    Some(u64::try_from(ms).unwrap_or(0))
+    DateTime::parse_from_rfc3339(text).ok().map(|time| ms_of(time.to_utc()))
 }
 
-/// `Sat, 31 Jan 2026 09:30:00 GMT` (RFC 9110)
+/// `Sat, 31 Jan 2026 09:30:00 GMT` (RFC 9110). The weekday need not fit the date.
 fn http_date(text: &str) -> Option<u64> {
-    let since_1970 = httpdate::parse_http_date(text).ok()?.duration_since(UNIX_EPOCH).ok()?;
-    u64::try_from(since_1970.as_millis()).ok()
+    let (_, rest) = text.split_once(", ").filter(|(weekday, _)| weekday.parse::<Weekday>().is_ok())?;
+    NaiveDateTime::parse_from_str(rest, "%d %b %Y %H:%M:%S GMT").ok().map(|time| ms_of(time.and_utc()))
+}
+
+fn ms_of(time: DateTime<Utc>) -> u64 {
+    // A leap second counts as the one before: an earlier time is the safer one.
+    let ms = time.timestamp() * 1000 + i64::from(time.timestamp_subsec_millis() % 1000);
+    u64::try_from(ms).unwrap_or(0)
 }
 
 #[cfg(test)]
@@ -128,6 +130,8 @@ mod tests {
             ("2022-02-23T00:52:22+05:30", SENT),
             ("2022-02-22T14:22:22-05:00", SENT),
             ("Tue, 22 Feb 2022 19:22:22 GMT", SENT),
+            ("Fri, 22 Feb 2022 19:22:22 GMT", SENT),
+            ("Sat, 31 Dec 2016 23:59:60 GMT", 1_483_228_799_000),
             ("2024-02-29T00:00:00Z", 1_709_164_800_000),
             ("2016-12-31T23:59:60Z", 1_483_228_799_000),
             ("1800000060000", NOW + AHEAD_MAX_MS),

@@ -30,7 +30,8 @@ impl Tenants {
 
 impl From<Tenant> for Tenants {
     fn from(tenant: Tenant) -> Self {
-        Self::Under(tenant)
+        // As after decoding, or a forwarded call would mean something else.
+        if tenant.as_str() == ALL { Self::All } else { Self::Under(tenant) }
     }
 }
 
@@ -42,9 +43,25 @@ impl Encode for Tenants {
 
 impl<C> Decode<C> for Tenants {
     fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
-        let tenant = Tenant::decode(decoder)?;
-        Ok(if tenant.as_str() == ALL { Self::All } else { Self::Under(tenant) })
+        Tenant::decode(decoder).map(Self::from)
     }
 }
 
 bincode::impl_borrow_decode!(Tenants);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_means_the_same_before_and_after_it_is_forwarded() {
+        let config = bincode::config::standard();
+        for name in ["acme", ALL] {
+            let bytes = bincode::encode_to_vec(name, config).unwrap();
+            let (tenant, _): (Tenant, _) = bincode::decode_from_slice(&bytes, config).unwrap();
+            let (forwarded, _): (Tenants, _) = bincode::decode_from_slice(&bytes, config).unwrap();
+            assert_eq!(Tenants::from(tenant), forwarded);
+            assert_eq!(forwarded == Tenants::All, name == ALL);
+        }
+    }
+}

@@ -58,7 +58,7 @@ fn reason(node: &NodeEntry, answer: &Answer) -> anyhow::Result<Option<String>> {
     Ok(match answer {
         Ok((welcome, _)) if welcome.node != node.id => Some("another node answers at its address".to_owned()),
         Ok((_, InitReply::Report(report))) => report.not_ready.first().cloned(),
-        Ok(_) => bail!("{} is too old to answer this: ask its /readyz", node.name),
+        Ok(_) => bail!("{} answered with another kind of message: ask its /readyz", node.name),
         Err(error) if error.code() == ErrorCode::Forbidden => return Err(error.clone().into()),
         Err(error) => Some(error.text().to_owned()),
     })
