@@ -80,7 +80,8 @@ async fn a_command_at_a_terminal_is_read_to_stopped_and_interrupted_as_ever() ->
     terminal.shows("then:two").await?;
 
     // Stopped for longer than its lease, it goes on under the longer one that it asked for.
-    terminal.press("$hapax run t.stop k --lease 1s -- sh -c 'echo begun:; sleep 600'\n")?;
+    // Without `exec`, a stop could hit the child of a vfork, whose parent then never stops.
+    terminal.press("$hapax run t.stop k --lease 1s -- sh -c 'echo begun:; exec sleep 600'\n")?;
     terminal.shows("begun:\r").await?;
     for _ in 0..3 {
         terminal.press("\x1a")?;

@@ -70,6 +70,7 @@ const EFFECTS: [Effect; 6] = [
             ("src/host/src/env.rs", "the kernel's name for the start of the machine"),
             ("src/store/src/records/engine/sled/mod.rs", "sled's folders, which no `Disk` made"),
             ("src/store/src/records/engine/sled/rows.rs", "the file of rows beside them"),
+            ("src/store/src/records/engine/migrate/sled_database.rs", "sled's files of earlier releases"),
             ("src/store/src/records/engine/inspect.rs", "looks at the engine's files before it does"),
             ("src/store/src/records/engine/meta.rs", "keeps the engine from reusing its directories"),
             ("src/store/src/records/engine/windows/part.rs", "the windows in the engine's directories"),
