@@ -60,7 +60,7 @@ mod claim;
 mod inner_claims;
 mod memory;
 mod origins;
-mod refusal;
+mod refusal_format;
 mod report;
 mod run;
 mod service;
@@ -78,7 +78,7 @@ pub use body::{Body, BoxError};
 pub(crate) use inner_claims::note_claim;
 pub use origins::Origins;
 #[doc(hidden)]
-pub use refusal::reformat;
+pub use refusal_format::reformat;
 pub use report::{Handled, Report};
 pub use service::Idempotency;
 

@@ -7,7 +7,7 @@ use super::book::{Book, Changes};
 use super::compare::Rule;
 use super::pairs::Learned;
 use super::series::Totals;
-use super::{limits, plain_limits};
+use super::{node_limits, plain_limits};
 use crate::config::AnomalySection;
 use crate::telemetry::balance::Reading;
 use crate::telemetry::metrics::Families;
@@ -82,7 +82,7 @@ impl Alarms {
 
     /// Judges the minute that ends now, and logs the alarms that begin or end. Call it every `anomaly.minute_ms`.
     pub fn end_minute(&self, readings: &Readings<'_>, now: Moment) {
-        let mut symptoms = limits::symptoms(readings, &self.section);
+        let mut symptoms = node_limits::symptoms(readings, &self.section);
         symptoms.extend(readings.balances.iter().flat_map(|it| plain_limits::symptoms(it, &self.section)));
         let expected: Vec<_> = self.section.expected_alarms().collect();
         let changes = {

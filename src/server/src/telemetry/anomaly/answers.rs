@@ -10,7 +10,7 @@ use super::compare::{Count, Rule};
 use super::content::Contents;
 use super::evidence::{Evidence, FileKey};
 use super::grants::{Fate, Followed, Grants};
-use super::heavy::HeavyHitters;
+use super::hot_keys::HeavyHitters;
 use super::once::OnceAnHour;
 use super::pairs::{Learned, Measure, Pairs, Row, SAMPLES_MAX};
 use super::shards::Shards;

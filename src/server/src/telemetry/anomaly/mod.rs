@@ -6,9 +6,9 @@
 //! | mechanism | modules |
 //! |---|---|
 //! | shares of keys, now against usual | `compare`, `pairs`, `answers`; fed by `once`, `content`, `grants` |
-//! | heavy hitters | `heavy` |
-//! | fixed limits | `limits`, `plain_limits`, `clock_keys` |
-//! | a node against its peers | `limits` |
+//! | heavy hitters | `hot_keys` |
+//! | fixed limits | `node_limits`, `plain_limits`, `clock_keys` |
+//! | a node against its peers | `node_limits` |
 //!
 //! `book` turns lasting symptoms into alarms, with `evidence` and `wording`. A node sees only the shards that it leads, so
 //! [`merge`] joins the alarms of all nodes.
@@ -25,10 +25,10 @@ mod content;
 mod detector;
 mod evidence;
 mod grants;
-mod heavy;
+mod hot_keys;
 mod latch;
-mod limits;
 mod merging;
+mod node_limits;
 mod once;
 mod pairs;
 mod plain_limits;

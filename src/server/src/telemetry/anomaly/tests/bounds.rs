@@ -1,6 +1,6 @@
 //! Many tenants, many alarms, and the memory that they take.
 
-use super::super::{book, content, evidence, grants, heavy, once, pairs, series, shards};
+use super::super::{book, content, evidence, grants, hot_keys, once, pairs, series, shards};
 use super::*;
 use crate::telemetry::report::{ClientCount, Example};
 
@@ -79,8 +79,8 @@ fn bytes_when_full(pair: usize, key: usize, client: usize) -> usize {
         + shards::SHARDS_MAX * size_of::<shards::Progress>()
         + pairs::ROWS_MAX * (size_of::<pairs::Row>() + pair + entry)
         + pairs::CANDIDATES * (size_of::<pairs::Candidate>() + address)
-        + (heavy::COUNTERS + heavy::KEYS_SHOWN) * (counter + address)
-        + (heavy::COUNTERS + heavy::PAIRS_SHOWN) * (counter + pair)
+        + (hot_keys::COUNTERS + hot_keys::KEYS_SHOWN) * (counter + address)
+        + (hot_keys::COUNTERS + hot_keys::PAIRS_SHOWN) * (counter + pair)
         + evidence::FILES_MAX * (file + client)
         + book::ALARMS_MAX * alarm
         + series::COUNTERS_MAX * (2 * entry + pair)
