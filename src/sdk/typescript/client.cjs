@@ -66,6 +66,16 @@ class Client extends Calls {
   #running = new Map();
 
   /**
+   * Makes `close` wait for work.
+   * @internal
+   * @template T @param {Promise<T>} running @param {string} address @returns {Promise<T>}
+   */
+  _closeAfter(running, address) {
+    this.#running.set(running, address);
+    return running.finally(() => this.#running.delete(running));
+  }
+
+  /**
    * Runs `work`, or returns what it returned before. `request` counts by its content: another one with the same key is a
    * Mismatch. A request without a faithful form, or a wrong option, throws a TypeError before the claim.
    * @template T
@@ -86,8 +96,7 @@ class Client extends Calls {
     const run = await (isHeldByCaller(address) ? this.#acquireNested(claim, mark) : this.#acquireOrRecover(claim, checked));
     if (!(run instanceof Run)) return hooks.decode ? { ...run, value: await hooks.decode(run.value) } : run;
     const running = perform(run, () => asHolder(address, () => awaitWork(async () => finish(await work(run)))), checked);
-    this.#running.set(running, address);
-    return running.finally(() => this.#running.delete(running));
+    return this._closeAfter(running, address);
   }
 
   /**
@@ -101,8 +110,8 @@ class Client extends Calls {
   }
 
   /**
-   * Waits at most `timeout_ms` for running work, and for the first release of each claim that was given up. Call it before
-   * `process.exit`.
+   * Waits at most `timeout_ms` for running work, also that of a middleware with this client, and for the first release of each
+   * claim that was given up. Call it before `process.exit`.
    * @returns {Promise<void>}
    */
   async close() {

@@ -46,6 +46,9 @@ class Attempt {
   /** The sender of a webhook has a 2xx, and will not deliver the event again. */
   #isAcknowledged = false;
   #isJudged = false;
+  #onOver = () => {};
+  /** Resolves when the claim has ended, or is left to lapse. @type {Promise<void>} */
+  over = new Promise((resolve) => (this.#onOver = resolve));
   /** Gives a refusal the application's format. @type {(message: Message) => Promise<Message>} */
   format = async (message) => message;
 
@@ -235,11 +238,14 @@ class Attempt {
   #giveUp() {
     warn(`the lease of ${nameOf(this.#members)} is no longer renewed`, "the handler has not ended in 10 minutes");
     this.run._stopRenewing();
+    this.#onOver();
   }
 
   #over() {
     clearTimeout(this.#timer);
     this.run._over();
+    // The response leaves first.
+    setTimeout(this.#onOver, 0);
   }
 }
 

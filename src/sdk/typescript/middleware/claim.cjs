@@ -16,7 +16,7 @@ const { claimOnce } = require("./marking.cjs");
 const { notClaimed, unavailable } = require("./refusals.cjs");
 const { fromWire, responseStore } = require("./responses.cjs");
 
-/** @import { Answer, Calls } from "../calls.cjs" */
+/** @import { Answer } from "../calls.cjs" */
 /** @import { Settings } from "./options.cjs" */
 /**
  * With `answer`, send that and do not run the handler. Otherwise run it: as `attempt`, or unprotected if there is none.
@@ -81,8 +81,8 @@ function withoutClaim({ tenant, operation }, error, passes) {
 }
 
 /**
- * @param {Calls} calls @param {Settings} settings @param {Answer} members @param {Answer} grant @param {Moment} sent
- * @returns {Promise<Admission>}
+ * @param {import("../client.cjs").Client} calls @param {Settings} settings @param {Answer} members @param {Answer} grant
+ * @param {Moment} sent @returns {Promise<Admission>}
  */
 async function begin(calls, settings, members, grant, sent) {
   const run = new Run(calls, members, grant, sent, CALL_TIMEOUT_MS);
@@ -93,7 +93,10 @@ async function begin(calls, settings, members, grant, sent) {
     void run._release("the handler did not begin", true); // The refusal need not wait for a silent cluster again.
     return { answer: unavailable() };
   }
-  return { attempt: new Attempt(calls, settings, members, grant, run) };
+
+  const attempt = new Attempt(calls, settings, members, grant, run);
+  if (!attempt.isShadow) void calls._closeAfter(attempt.over, "");
+  return { attempt };
 }
 
 module.exports = { claim };

@@ -73,3 +73,22 @@ test("the doubt of a lost grant is freed", async (t) => {
   assert.equal(await post(), "true");
   await client.close();
 });
+
+test("closing the client waits until a running request is recorded", async () => {
+  const [client, order, events] = [new Client(), new Order(), []];
+  let closed;
+  const route = withIdempotency({ ...ONE, client }, async (request) => {
+    const key = request.headers.get("idempotency-key");
+    closed = client.close().then(async () => {
+      events.push("closed");
+      events.push((await new Client().call("get", "http", key)).state);
+    });
+    await new Client().call("get", "http", key);
+    events.push("handled");
+    return new Response("paid");
+  });
+
+  await route(order.request());
+  await closed;
+  assert.deepEqual(events, ["handled", "closed", "completed"]);
+});

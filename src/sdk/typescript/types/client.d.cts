@@ -40,6 +40,12 @@ export class Client extends Calls {
     /** @internal */
     _marks: Marks;
     /**
+     * Makes `close` wait for work.
+     * @internal
+     * @template T @param {Promise<T>} running @param {string} address @returns {Promise<T>}
+     */
+    _closeAfter<T>(running: Promise<T>, address: string): Promise<T>;
+    /**
      * Runs `work`, or returns what it returned before. `request` counts by its content: another one with the same key is a
      * Mismatch. A request without a faithful form, or a wrong option, throws a TypeError before the claim.
      * @template T
@@ -55,8 +61,8 @@ export class Client extends Calls {
      */
     reconcile(operation: string, lookUp: (doubt: Doubt) => unknown, options: import("./reconcile.cjs").Options): Promise<import("./reconcile.cjs").Reconciled>;
     /**
-     * Waits at most `timeout_ms` for running work, and for the first release of each claim that was given up. Call it before
-     * `process.exit`.
+     * Waits at most `timeout_ms` for running work, also that of a middleware with this client, and for the first release of each
+     * claim that was given up. Call it before `process.exit`.
      * @returns {Promise<void>}
      */
     close(): Promise<void>;

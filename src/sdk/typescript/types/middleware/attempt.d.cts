@@ -26,6 +26,8 @@ export class Attempt {
      * @param {import("../run.cjs").Run} run
      */
     constructor(calls: Calls, settings: import("./options.cjs").Settings, { tenant, operation, key, key_encoding, route, traceparent }: Answer, grant: Answer, run: import("../run.cjs").Run);
+    /** Resolves when the claim has ended, or is left to lapse. @type {Promise<void>} */
+    over: Promise<void>;
     /** Gives a refusal the application's format. @type {(message: Message) => Promise<Message>} */
     format: (message: Message) => Promise<Message>;
     run: import("../run.cjs").Run;
