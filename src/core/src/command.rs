@@ -193,7 +193,7 @@ pub struct Claim {
     pub mark: bool,
     /// What it gets if it may have run in a gap, if the policy says so.
     pub on_gap: Option<OnGap>,
-    /// From when on a [shorter memory](crate::past::memories) may have ended its record.
+    /// From when on a [shorter memory](crate::cluster_history::memories) may have ended its record.
     pub forgotten_at: Option<LogTime>,
     /// What else is known about the age of the request.
     pub dated: Option<Dated>,
