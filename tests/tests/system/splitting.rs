@@ -9,6 +9,9 @@ use hapax_tests::http::{get, metric};
 use hapax_tests::{Spec, TestCluster, program, until};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::io::Write as _;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 const WITHIN: Duration = Duration::from_secs(60);
@@ -137,6 +140,35 @@ async fn backups_from_all_through_a_split_restore_every_result() -> Result<()> {
         new.finish()?;
     }
     old.finish()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_follows_a_shard_that_splits_after_the_map_was_read() -> Result<()> {
+    let cluster = TestCluster::start(program!(), Spec::nodes(1).shards(1)).await?;
+    keep_all(&cluster.client().await?, 100).await?;
+    let series = cluster.path("backups");
+    let abandoned = series.join("2020-01-01T000000.000Z");
+    std::fs::create_dir_all(&abandoned)?;
+
+    // Between the map and the first export, it says that it has deleted that directory. A full standard error holds it there.
+    let (mut said, mut full) = UnixStream::pair()?;
+    full.set_nonblocking(true)?;
+    while full.write(b".").is_ok() {}
+    full.set_nonblocking(false)?;
+    let command = cluster.command().command(&["backup", &series.to_string_lossy(), "--keep", "1", "--json"]);
+    let backup =
+        tokio::process::Command::from(command).stderr(OwnedFd::from(full)).kill_on_drop(true).spawn()?;
+    until("the map is read", WITHIN, async || (!abandoned.exists()).then_some(()).ok_or("no".to_owned()))
+        .await?;
+
+    cluster.command().succeeds(&["cluster", "set", "--shards", "2", "--wait"]).await?;
+    std::thread::spawn(move || std::io::copy(&mut said, &mut std::io::sink()));
+    let output = tokio::time::timeout(WITHIN, backup.wait_with_output()).await??;
+    let manifest: Value = serde_json::from_slice(&output.stdout)?;
+    let files = manifest["shards"].as_array().with_context(|| format!("{manifest}"))?;
+    let records: Option<u64> = files.iter().map(|it| it["records"].as_u64()).sum();
+    ensure!((files.len(), records) == (2, Some(100)), "{manifest}");
+    cluster.finish()
 }
 
 #[tokio::test(flavor = "multi_thread")]
