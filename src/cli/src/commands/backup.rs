@@ -239,7 +239,7 @@ impl Saving<'_> {
     async fn download(&self, client: &Client, addr: &str, slice: Slice) -> anyhow::Result<File> {
         let mut file = self.backup.create_shard(slice.shard())?;
 
-        let mut reply = client.admin(addr, AdminRequest::Export(slice.to_request(self.founded))).await?;
+        let mut reply = client.admin(addr, AdminRequest::Export(slice.to_number())).await?;
         while let AdminReply::Part(part) = reply {
             file.write_all(part.as_slice())?;
             self.bytes.set(self.bytes.get() + part.as_slice().len() as u64);

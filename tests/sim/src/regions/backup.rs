@@ -72,7 +72,7 @@ impl Exports {
 }
 
 async fn export(node: &Node, shard: u32, shards: u32) -> Option<Vec<u8>> {
-    let number = Slice::new(shard, shards).ok()?.to_request(node.map().founded_shards());
+    let number = Slice::new(shard, shards).ok()?.to_number();
     let (mut export, mut bytes) = (Export::begin(node.router(), number).await.ok()?, Vec::new());
     while let AdminReply::Part(part) = export.next().await.ok()? {
         bytes.extend_from_slice(part.as_slice());
