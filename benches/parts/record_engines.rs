@@ -4,8 +4,6 @@
 //! with the writer on a thread of its own; then the store is flushed, measured, opened again and streamed as
 //! snapshots. Each claim lives past a batch, so that every record is written twice.
 
-#![expect(clippy::print_stdout, reason = "it is a report")]
-
 use hapax_core::command::{Claim, Complete, FORMAT};
 use hapax_core::{
     Address, Batch, Command, Fields, Fingerprint, Key, LogTime, Metadata, Nonce, Operation, Outcome,

@@ -3,8 +3,6 @@
 //! `cargo run --release -p hapax-tests --features long --example telemetry_cost`, a few seconds. It runs on one thread, so it shows
 //! no contention for locks.
 
-#![expect(clippy::print_stdout, reason = "the figures are its output")]
-
 use anyhow::{Result, ensure};
 use hapax_core::command::Claim;
 use hapax_core::facts::{ClaimEnd, Facts, How};

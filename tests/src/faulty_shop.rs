@@ -36,8 +36,6 @@ struct Order {
 }
 
 /// Serves until SIGTERM.
-#[must_use]
-#[expect(clippy::print_stderr, reason = "it is the main function of a process")]
 pub fn main() -> ExitCode {
     let served = tokio::runtime::Runtime::new().context("no runtime").and_then(|it| it.block_on(serve()));
     served.inspect_err(|error| eprintln!("{error:#}")).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)

@@ -37,7 +37,6 @@ macro_rules! note {
 }
 
 /// What [`note!`] calls.
-#[expect(clippy::print_stdout, reason = "a test's output is where its figures go")]
 pub fn write_note(text: &str) {
     println!("{text}");
 }

@@ -37,8 +37,6 @@ struct Instruction {
 }
 
 /// Serves the routes of the table in the second argument until it is killed.
-#[must_use]
-#[expect(clippy::print_stderr, reason = "it is the main function of a process")]
 pub fn main() -> ExitCode {
     let served = tokio::runtime::Runtime::new().context("no runtime").and_then(|it| it.block_on(serve()));
     eprintln!("the subject ended: {served:?}");

@@ -1,7 +1,7 @@
 //! Seeded draws: which call comes next, and on which key.
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_distr::{Distribution, Zipf};
 
 /// The kinds of calls, in percent; the rest is fresh.

@@ -3,7 +3,7 @@
 use super::key_order::KeyOrder;
 use bytes::Bytes;
 use rand::rngs::SmallRng;
-use rand::{Rng, RngCore, SeedableRng};
+use rand::{Rng, RngExt, SeedableRng};
 use std::collections::HashSet;
 use std::ops::RangeInclusive;
 use std::sync::Mutex;

@@ -86,7 +86,7 @@ impl Drop for Callers {
 impl Load {
     async fn run(self: Arc<Self>) {
         let mut running = JoinSet::new();
-        for n in 0.. {
+        for n in 0..u64::MAX {
             sleep_until(self.due(n)).await;
             while running.try_join_next().is_some() {}
             self.completed.lock().push(false);

@@ -121,13 +121,12 @@ fn judge(status: StatusCode, body: &str) -> Result<(), No> {
 }
 
 fn unchecked() -> io::Result<TlsConnector> {
-    let config =
-        rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-            .with_protocol_versions(&[&rustls::version::TLS13])
-            .map_err(io::Error::other)?
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(AnyServer))
-            .with_no_client_auth();
+    let config = rustls::ClientConfig::builder_with_provider(Arc::new(hapax_tls::cryptography()))
+        .with_protocol_versions(&[&rustls::version::TLS13])
+        .map_err(io::Error::other)?
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(AnyServer))
+        .with_no_client_auth();
     Ok(TlsConnector::from(Arc::new(config)))
 }
 

@@ -56,7 +56,7 @@ impl Bank {
 }
 
 #[tokio::main]
-#[expect(clippy::print_stdout, reason = "an example shows what happens")]
+#[allow(clippy::print_stdout, reason = "an example shows what happens")]
 async fn main() -> anyhow::Result<()> {
     let nodes = "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403";
     let nodes = std::env::var("HAPAX_CLUSTER").unwrap_or_else(|_| nodes.to_owned());

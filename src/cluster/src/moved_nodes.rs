@@ -31,7 +31,7 @@ const ASK_BYTES: usize = 640;
 pub async fn run(context: Arc<Context>, mut stop: Stopping) {
     let search_on = async {
         let (mut backoff, mut missed) = (SEARCH_BACKOFF, Vec::new());
-        for turn in 0.. {
+        for turn in 0..usize::MAX {
             sleep(backoff).await;
             let missing = missing_peers(&context);
             let is_old_news = !missing.is_empty() && missing == missed;

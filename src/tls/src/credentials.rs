@@ -61,7 +61,7 @@ impl Credentials {
     /// # Errors
     /// As for [`Credentials::new`].
     pub fn read(files: &Files) -> Result<Self, CredentialsError> {
-        Self::new(files, &rustls::crypto::ring::default_provider())
+        Self::new(files, &crate::cryptography())
     }
 
     /// Checks that the files are valid and belong together.
@@ -142,7 +142,7 @@ fn expires_s_of(certificate: &CertificateDer<'static>) -> u64 {
 pub(crate) fn expires_s(certificate: &CertificateDer<'_>) -> u64 {
     let far = UnixTime::since_unix_epoch(Duration::from_secs(u64::from(u32::MAX) * 1000));
     let Ok(certificate) = EndEntityCert::try_from(certificate) else { return 0 };
-    let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms.all;
+    let algorithms = crate::cryptography().signature_verification_algorithms.all;
     let usage = webpki::KeyUsage::client_auth();
     match certificate.verify_for_usage(algorithms, &[], &[], far, usage, None, None) {
         Err(webpki::Error::CertExpired { not_after, .. }) => not_after.as_secs(),

@@ -11,6 +11,7 @@
 #[cfg(feature = "authority")]
 pub mod authority;
 mod credentials;
+mod cryptography;
 mod directory;
 mod expiry;
 mod identity;
@@ -22,6 +23,7 @@ mod verifier;
 mod wall_clock;
 
 pub use credentials::{Credentials, CredentialsError, identity_in};
+pub use cryptography::cryptography;
 pub use directory::{CA_FILE, CERTIFICATE_FILE, Directory, Files, KEY_FILE};
 pub use expiry::EXPIRY_WARNING_S;
 pub use identity::{ANY_NODE, Identity, Kind};

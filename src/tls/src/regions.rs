@@ -44,7 +44,7 @@ impl RegionAuthorities {
         for authority in certificates(FILE, pem)? {
             roots.add(authority).map_err(|error| wrong(error.to_string()))?;
         }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(crate::cryptography());
         let verifier = Verifier::new((cluster, Kind::Node, true), &Arc::new(roots), &provider);
         self.0.insert(cluster, verifier.map_err(|error| wrong(error.to_string()))?);
         Ok(())

@@ -11,7 +11,6 @@ use parking_lot::{Mutex, RwLock};
 use rustls::client::Resumption;
 use rustls::client::danger::ServerCertVerifier as _;
 use rustls::crypto::CryptoProvider;
-use rustls::crypto::ring::{cipher_suite, default_provider};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::NoServerSessionStorage;
 use rustls::server::danger::ClientCertVerifier as _;
@@ -116,14 +115,7 @@ impl Tls {
     /// # Errors
     /// [`CredentialsError`] names the invalid file.
     pub fn new(files: &Files, time: Arc<dyn TimeProvider>) -> Result<Self, CredentialsError> {
-        let provider = Arc::new(CryptoProvider {
-            cipher_suites: vec![
-                cipher_suite::TLS13_AES_128_GCM_SHA256,
-                cipher_suite::TLS13_AES_256_GCM_SHA384,
-                cipher_suite::TLS13_CHACHA20_POLY1305_SHA256,
-            ],
-            ..default_provider()
-        });
+        let provider = Arc::new(crate::cryptography());
         let configs = Configs::new(files, &provider, &time)?;
         Ok(Self { configs: RwLock::new(Arc::new(configs)), regions: RwLock::default(), provider, time })
     }

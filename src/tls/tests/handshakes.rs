@@ -6,7 +6,6 @@ use hapax_tls::{
     Credentials, Files, Identity, Kind, Peer, Port, RegionAuthorities, TimeProvider, Tls, UnixTime,
     refusal_of,
 };
-use rustls::crypto::ring::default_provider;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -209,7 +208,7 @@ fn files_that_do_not_belong_together_are_refused_by_name() {
     let fault = |change: &dyn Fn(&mut Files)| {
         let mut files = good.clone();
         change(&mut files);
-        Credentials::new(&files, &default_provider()).map(drop).unwrap_err().to_string()
+        Credentials::new(&files, &hapax_tls::cryptography()).map(drop).unwrap_err().to_string()
     };
     assert!(fault(&|files| files.key = other.key.clone()).starts_with("own.key: is not the key"));
     assert!(fault(&|files| files.key.clear()).starts_with("own.key: "));

@@ -557,7 +557,6 @@ impl TestCluster {
 }
 
 impl Drop for TestCluster {
-    #[expect(clippy::print_stderr, reason = "what the nodes logged explains a failed test")]
     fn drop(&mut self) {
         if !self.finished && !self.spec.quiet {
             for i in 0..self.len() {

@@ -1,7 +1,7 @@
 //! Seeded choices: the same seed draws the same schedule.
 
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore as _, SeedableRng as _};
+use rand_xoshiro::rand_core::{Rng as _, SeedableRng as _};
 use std::time::Duration;
 
 /// Choices from a generator that is the same on every machine.

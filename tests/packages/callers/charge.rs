@@ -1,5 +1,4 @@
 //! Charges the order that its argument names, once, and prints the receipt.
-#![expect(clippy::print_stdout, reason = "the check reads what it prints")]
 
 use hapax_client::{Client, Ending, Executed, address, fingerprint};
 

@@ -7,10 +7,6 @@ pub const VARIABLE: &str = "DELIBERATE_BUG";
 
 /// Whether this process has the bug. The first time that it does is written to standard error.
 #[must_use]
-#[expect(
-    clippy::print_stderr,
-    reason = "whoever runs a program with a bug wants to know that it was reached"
-)]
 pub fn has_bug(name: &str) -> bool {
     static CHOSEN: LazyLock<Option<String>> = LazyLock::new(|| std::env::var(VARIABLE).ok());
     static REACHED: Once = Once::new();

@@ -72,7 +72,6 @@ async fn launch(program: &Path, log: &Path, listen: &str, others: &[String]) -> 
 }
 
 /// Runs it until standard input ends.
-#[must_use]
 pub fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().collect();
     match run(&arguments) {

@@ -113,7 +113,7 @@ impl Key {
     /// Notes that somebody acts on it, until what is returned is dropped; nothing while enough others do.
     pub(super) fn act(self: &Arc<Self>) -> Option<Acting> {
         let free = |busy: u32| (busy < BUSY_MOST).then_some(busy + 1);
-        self.busy.fetch_update(Ordering::AcqRel, Ordering::Acquire, free).ok()?;
+        self.busy.try_update(Ordering::AcqRel, Ordering::Acquire, free).ok()?;
         Some(Acting(Arc::clone(self)))
     }
 

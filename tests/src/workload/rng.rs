@@ -1,7 +1,7 @@
 //! The load's own randomness: a seeded generator, so that a seed names a run.
 
 use rand_xoshiro::Xoshiro256PlusPlus;
-use rand_xoshiro::rand_core::{RngCore as _, SeedableRng as _};
+use rand_xoshiro::rand_core::{Rng as _, SeedableRng as _};
 
 /// Choices from a generator that is the same on every machine.
 #[derive(Clone, Debug)]

@@ -276,7 +276,7 @@ impl PathParameter {
         let segments: Vec<&str> = pattern.split('/').filter(|it| !it.is_empty()).collect();
         let position =
             segments.iter().position(|it| *it == format!("{{{name}}}") && !name.starts_with('*'))?;
-        Some(Self { position, segments: Some(segments.len()).filter(|_| !pattern.contains("{*")) })
+        Some(Self { position, segments: (!pattern.contains("{*")).then_some(segments.len()) })
     }
 
     /// Services disagree on which segment is which after a dot segment or an escaped slash, and on whether `;` ends a

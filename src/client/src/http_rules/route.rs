@@ -203,7 +203,7 @@ impl Route {
     /// Identifies a request that has a key.
     pub(crate) fn identify(&self, request: &Parts, body: &[u8], limit: usize) -> Identity {
         let mut identity = match self.webhook {
-            Some(_) => Identity::of_delivery(Some(request.uri.path()).filter(|_| !self.any_path)),
+            Some(_) => Identity::of_delivery((!self.any_path).then_some(request.uri.path())),
             None => fingerprint::identify(request, body, &self.rules, limit),
         };
         identity.places.extend(self.key_place(true));

@@ -61,7 +61,7 @@ async fn ask_addresses(context: &Context, peer_state: &PeerState) {
 
 /// Asks one connected node of the cluster after the other, for the news that this one has missed.
 async fn ask_members(context: &Context, peer_state: &PeerState) {
-    for turn in 0usize.. {
+    for turn in 0..usize::MAX {
         sleep(ROUND_INTERVAL).await;
         let mut links = context.links.all();
         links.retain(|link| link.is_up());

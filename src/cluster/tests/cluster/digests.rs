@@ -28,7 +28,7 @@ async fn fill(cluster: &Cluster, i: usize, name: &str) {
 /// once, without an entry, and so is each after the shard has stopped.
 pub(crate) async fn claim_until_replicas_differ(cluster: &Cluster) {
     let claims = async {
-        for n in 0_u64.. {
+        for n in 0..u64::MAX {
             ask_node(cluster.node(0), claim(&format!("k-{n}"), 1, 0), 1_000).await;
             tokio::task::yield_now().await;
         }

@@ -55,7 +55,7 @@ async fn a_node_with_slow_syncs_leads_nothing() {
         }
     });
     let traffic = async {
-        for n in 1.. {
+        for n in 1..u64::MAX {
             cluster.insist(1, claim(&key_in(0, 3, &format!("key-{n}")), n, 0)).await;
         }
     };

@@ -38,7 +38,7 @@ pub struct Used {
 impl Usage {
     fn take(self: &Arc<Self>, of: fn(&Self) -> &AtomicUsize, all: usize) -> Option<Used> {
         let fits = |used: usize| (used < (all / 2).max(1)).then_some(used + 1);
-        of(self).fetch_update(Ordering::Relaxed, Ordering::Relaxed, fits).ok()?;
+        of(self).try_update(Ordering::Relaxed, Ordering::Relaxed, fits).ok()?;
         Some(Used { usage: Arc::clone(self), of, count: 1 })
     }
 

@@ -9,7 +9,7 @@ use hapax_wire::map::MapNode;
 use hapax_wire::peer::Setting;
 use std::sync::Arc;
 
-/// The maximum number of replicas on a node with fjall. When fjall 3.1.13 opens a database, it queues a message for
+/// The maximum number of replicas on a node with fjall. When fjall 3.1.14 opens a database, it queues a message for
 /// each keyspace with new tables before anything consumes them, and blocks for ever at the thousandth. A replica has
 /// two keyspaces while it receives a snapshot.
 pub const FJALL_REPLICAS_MAX: u64 = 480;

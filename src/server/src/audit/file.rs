@@ -217,5 +217,5 @@ fn whole_lines(bytes: &[u8]) -> (Option<Head>, usize) {
         }
         whole += line.len();
     }
-    (Some(checker.head()).filter(|_| whole > 0), whole)
+    ((whole > 0).then(|| checker.head()), whole)
 }

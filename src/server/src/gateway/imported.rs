@@ -251,7 +251,7 @@ fn key_line(key: &[u8]) -> Result<HeaderValue, String> {
     if key.contains(&b',') && !key.starts_with(b"\"") {
         let escaped =
             key.iter().flat_map(|byte| b"\"\\".contains(byte).then_some(b'\\').into_iter().chain([*byte]));
-        line = [b'"'].into_iter().chain(escaped).chain([b'"']).collect();
+        line = std::iter::once(b'"').chain(escaped).chain(*b"\"").collect();
     }
     HeaderValue::from_bytes(&line).map_err(|_| "the key cannot be sent in a header".to_owned())
 }

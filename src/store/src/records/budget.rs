@@ -66,7 +66,7 @@ impl Budget {
     /// Takes memory for a filter; `None` if that much is not free.
     pub(crate) fn take(self: &Arc<Self>, bytes: usize) -> Option<Taken> {
         let add = |used: usize| used.checked_add(bytes).filter(|used| *used <= self.filter_bytes_max());
-        self.filter_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).ok()?;
+        self.filter_bytes.try_update(Ordering::Relaxed, Ordering::Relaxed, add).ok()?;
         Some(Taken { budget: Arc::clone(self), bytes })
     }
 

@@ -45,7 +45,7 @@ impl Demo {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut jobs = JoinSet::<anyhow::Result<()>>::new();
         let mut complained: Option<Instant> = None;
-        for tick in 0.. {
+        for tick in 0..u64::MAX {
             ticks.tick().await;
             while let Some(ended) = jobs.try_join_next() {
                 if let Ok(Err(error)) = ended

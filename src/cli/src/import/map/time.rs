@@ -189,7 +189,7 @@ impl Times {
         let time = match (abbreviation, self.clock_change) {
             (Some(name), _) => [earlier, later]
                 .into_iter()
-                .find(|it| it.offset().abbreviation().eq_ignore_ascii_case(name))
+                .find(|it| it.offset().abbreviation().is_some_and(|own| own.eq_ignore_ascii_case(name)))
                 .ok_or_else(|| ambiguous(format!("is not a time of {zone}: check --timezone")))?,
             (None, Some(ClockChange::Earlier)) => earlier,
             (None, Some(ClockChange::Later)) => later,

@@ -100,6 +100,6 @@ fn document(top: &[String], columns: &[Column]) -> Option<&'static str> {
         b"{" => Some(
             "indented JSON: write JSON Lines, as with `jq -c . FILE` from jq 1.7, which keeps all digits",
         ),
-        _ => Some(SCAN).filter(|_| is_page && !columns.iter().any(|it| it.name.starts_with("/Items/"))),
+        _ => (is_page && !columns.iter().any(|it| it.name.starts_with("/Items/"))).then_some(SCAN),
     }
 }

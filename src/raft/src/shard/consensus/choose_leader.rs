@@ -30,7 +30,7 @@ pub fn gathering_node(map: &Map) -> Option<NodeId> {
             .iter()
             .filter(|row| map.unopened(row.shard).is_none())
             .all(|row| !row.is_moving() && row.members.len() == map.nodes.len());
-    Some(map.rows.first()?.members.first()?.replica.node()).filter(|_| is_small)
+    is_small.then_some(map.rows.first()?.members.first()?.replica.node())
 }
 
 /// The replica that should lead a group that `leader` leads now. `voters` are in the order of preference.

@@ -45,7 +45,7 @@ impl Payloads {
             return Ok(None);
         }
         let fits = |used: usize| used.checked_add(bytes).filter(|used| *used <= self.max);
-        match self.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, fits) {
+        match self.used.try_update(Ordering::Relaxed, Ordering::Relaxed, fits) {
             Ok(_) => Ok(Some(Share { of: Arc::clone(self), bytes })),
             Err(_) => {
                 let text = "the results that wait to be written have reached their memory limit";

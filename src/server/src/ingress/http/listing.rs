@@ -57,7 +57,7 @@ pub(super) async fn serve(
 }
 
 /// Reads the shards one after another; the error is the answer of an unreadable one.
-async fn list(line: &calls::Line<'_>, query: Query) -> Result<Page, Answer> {
+async fn list(line: &calls::Line<'_>, query: Query) -> Result<Page, Box<Answer>> {
     let shards = u32::try_from(line.service.table().shards.len()).unwrap_or(u32::MAX);
     let Query { tenant, operation, state, limit, mut cursor } = query;
     let mut rows: Vec<Row> = Vec::new();
@@ -75,7 +75,7 @@ async fn list(line: &calls::Line<'_>, query: Query) -> Result<Page, Answer> {
             limit: left(&rows),
         });
         let answer = calls::answer(line, hapax_core::Request { not_after: None, ask }, 0).await;
-        let Reply::Page(page) = &answer.reply else { return Err(answer) };
+        let Reply::Page(page) = &answer.reply else { return Err(Box::new(answer)) };
         rows.extend(page.rows.iter().map(|row| Row::witnessed(row, answer.witness)));
         cursor = match &page.next {
             Some(next) => ListCursor { shard: cursor.shard, after: Some(next.clone()) },

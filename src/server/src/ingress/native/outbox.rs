@@ -217,7 +217,7 @@ impl ReplySink for Sink {
         self.outbox.add(answers.into_iter().map(|(id, answer)| Item::Answer(id, answer)), bytes);
         // Once the connection has abandoned its calls, they are not counted again.
         let left = |calls: usize| calls.checked_sub(count);
-        if self.outbox.in_flight.fetch_update(Ordering::AcqRel, Ordering::Acquire, left).is_ok() {
+        if self.outbox.in_flight.try_update(Ordering::AcqRel, Ordering::Acquire, left).is_ok() {
             (self.answered)(count);
         }
     }

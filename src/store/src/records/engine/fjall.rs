@@ -161,13 +161,13 @@ pub(super) fn open_database(
     needed: &[String],
 ) -> Result<Database, StoreError> {
     inspect(dir)?;
-    let after_meta = meta::prepare(dir, needed)?;
+    meta::prepare(dir, needed)?;
     guarded("open the database", || {
         let failed = |error| failed_to_read("open the database", error);
         let database = builder.open().map_err(failed)?;
         // A snapshot taken before the first change makes fjall forget other open snapshots, and then drop their tables
         // (`snapshot_tracker.rs`, `gc`: 0 means none). Changes are therefore numbered from 1.
-        let mut next = after_meta.max(1);
+        let mut next = database.seqno().max(1);
         // Without a journal, fjall does not look at the sequence numbers of the tables.
         for name in database.list_keyspace_names() {
             let keyspace = database.keyspace(&name, KeyspaceCreateOptions::default).map_err(failed)?;

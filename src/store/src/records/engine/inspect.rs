@@ -1,6 +1,6 @@
 //! Inspects fjall's files before fjall opens them.
 //!
-//! When fjall 3.1.13 opens a database, it acts on what it finds without verifying it: it deletes tables that a level
+//! When fjall 3.1.14 opens a database, it acts on what it finds without verifying it: it deletes tables that a level
 //! manifest does not name and keyspaces that the meta keyspace does not know, without checking the manifests, and it
 //! cuts a journal at the first unreadable entry, however much follows. One flipped bit could thus destroy intact data.
 //! The following is therefore checked first, without changing anything:

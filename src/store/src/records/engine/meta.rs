@@ -1,9 +1,9 @@
 //! Makes fjall's meta keyspace safe to open.
 //!
-//! The meta keyspace maps the id of each keyspace directory to its name and options. When fjall 3.1.13 opens a database,
-//! it deletes every directory without a name, continues the ids after the highest directory, and continues the sequence
-//! numbers after those of the other keyspaces only. A dropped id can thus be used again, with a name that is older than
-//! the tombstone of its predecessor; the next opening would delete those records.
+//! The meta keyspace maps the id of each keyspace directory to its name and options. When fjall 3.1.14 opens a database,
+//! it deletes every directory without a name, and continues the ids after the highest directory. A dropped id can thus
+//! be used again. In data of earlier versions its name can be older than the tombstone of its predecessor, and fjall
+//! would delete those records.
 //!
 //! Contract of [`prepare`]:
 //! - fjall gives out no id that the meta keyspace mentions.
@@ -32,15 +32,14 @@ const LOCK_BACKOFF: Duration = Duration::from_millis(100);
 
 const DOING: &str = "check the names of the keyspaces";
 
-/// Prepares an inspected database, and returns the sequence number at which it must continue. The `needed` spaces hold
-/// records that no log may have any more.
+/// Prepares an inspected database. The `needed` spaces hold records that no log may have any more.
 ///
 /// # Errors
 /// [`StoreError::Damaged`] if fjall would delete records that cannot be kept; [`StoreError::Io`] on a disk error.
-pub(super) fn prepare(dir: &Path, needed: &[String]) -> Result<SeqNo, StoreError> {
+pub(super) fn prepare(dir: &Path, needed: &[String]) -> Result<(), StoreError> {
     let directories = keyspace_dirs(dir)?;
     if !directories.get(&META_ID).is_some_and(|meta| has_manifest(meta)) {
-        return Ok(0);
+        return Ok(());
     }
     guarded(DOING, || {
         let _lock = Lock::take(dir)?;
@@ -53,7 +52,7 @@ pub(super) fn prepare(dir: &Path, needed: &[String]) -> Result<SeqNo, StoreError
         if let Some(highest) = histories.keys().next_back() {
             reserve(dir, *highest).map_err(failed)?;
         }
-        Ok(meta.seqno.get())
+        Ok(())
     })
 }
 
@@ -168,7 +167,6 @@ impl Drop for Lock {
 /// The meta keyspace, opened by itself.
 struct Meta {
     tree: AnyTree,
-    seqno: SequenceNumberCounter,
     /// Every version of every row, by ascending sequence number.
     rows: Vec<InternalValue>,
 }
@@ -183,7 +181,7 @@ impl Meta {
             rows.extend(table.scan()?.collect::<lsm_tree::Result<Vec<_>>>()?);
         }
         rows.sort_by_key(|row| row.key.seqno);
-        Ok(Self { tree, seqno, rows })
+        Ok(Self { tree, rows })
     }
 
     fn histories(&self) -> lsm_tree::Result<BTreeMap<u64, History>> {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use hapax_store::disk::{Disk, SimDisk};
 use hapax_store::log::{GroupId, LogConfig, LogEntry, LogPosition};
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
