@@ -56,23 +56,27 @@ need_from_pypi() {
     in_turn "$venv/bin/pip" install -q --disable-pip-version-check "$1" || skip "$1 cannot be installed"
 }
 
-need_python() {
-    need python3
-    python3 -c 'import ensurepip' 2>/dev/null || need /var/lib/dpkg/info/python3-venv.list python3-venv
+# need_version PROGRAM ARGUMENT MINIMUM: a language of which Debian has no such release. The machine must bring it.
+need_version() {
+    [[ $("$1" "$2" 2>/dev/null) =~ [0-9]+(\.[0-9]+)* ]] && printf '%s\n' "$3" "${BASH_REMATCH[0]}" | sort --check=quiet --version-sort ||
+        skip "$1 $3 or later is missing"
 }
 
-# The SDK needs only Go 1.22, but Gin and the Kafka client need a newer one.
-need_go() {
-    [[ $(go version 2>/dev/null) =~ \ go1\.(2[6-9]|[3-9][0-9]) ]] || from_conda go go-nocgo=1.26 || skip "Go 1.26 is missing"
+need_python() {
+    need_version python3 --version 3.15
+}
+
+need_node() {
+    need_version node --version 26
 }
 
 # What the four languages of the SDKs need.
 need_languages() {
     need_python
-    need_go
-    need npm
-    need javac default-jdk-headless
-    need mvn maven
+    need_node
+    need_version go version 1.27
+    need_version javac --version 25
+    need_version mvn --version 3.10
     need xz xz-utils
     need redis-server
     mkdir -p "$HAPAX_SDK_WORK"/{python,typescript,go,java}

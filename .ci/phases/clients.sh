@@ -99,7 +99,7 @@ phase_gateway() {
 
 # The commands of the guide to migrating, against a PostgreSQL and a Redis; the dumps of psql, sqlite3 and MariaDB.
 phase_migrating() {
-    need python3
+    need_python
     need pg_ctlcluster postgresql
     need mariadb mariadb-client-core
     need mariadb-install-db mariadb-server-core
@@ -155,20 +155,20 @@ phase_metrics() {
 
 # The dashboards that are checked in must be those that their sources build.
 phase_dashboards() {
-    need npm
+    need_node
     deploy/grafana/check "$CI_DIR"
 }
 
 # The manual as a site, without a broken link.
 phase_site() {
     need_python
-    need npm
+    need_node
     docs/site/build "$CI_DIR/docs"
 }
 
 # The page in a browser: light and dark, by keyboard, with hostile names, and checked by axe. Then the site's search and diagrams.
 phase_page() {
-    need npm
+    need_node
     need chromium
     build_debug
     tests/page/check "$program" "$CI_DIR"

@@ -34,11 +34,8 @@ jobs:
           persist-credentials: false
       - run: rustup toolchain install && rustup component add llvm-tools
       - uses: azure/setup-helm@v4
-      - uses: actions/setup-go@v5
-        with:
-          go-version: "1.26"
-          cache: false
-      - run: sudo apt-get update && sudo apt-get install -y buildah fish man-db maven zsh
+      - uses: ./.github/actions/languages
+      - run: sudo apt-get update && sudo apt-get install -y buildah fish man-db zsh
       - run: deploy/packages/dist "$RUNNER_TEMP/release" "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - run: tests/packages/check "$RUNNER_TEMP/release"
       - uses: actions/upload-artifact@v4

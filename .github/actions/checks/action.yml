@@ -12,9 +12,7 @@ runs:
     - run: rustup toolchain install
       shell: bash
     - uses: mamba-org/setup-micromamba@v2
-    - uses: actions/setup-node@v4
-      with:
-        node-version: 20
+    - uses: ./.github/actions/languages
     # As root, since power cuts mount disks, and the packages run as containers.
     - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${GROUP:+full "$GROUP"}
       shell: bash

@@ -5,7 +5,6 @@
  * value of `JSON.parse`, except for numbers that would not print as the same decimal again.
  */
 "use strict";
-const { randomUUID } = require("./builtins.cjs").crypto;
 
 /** @typedef {null | boolean | number | bigint | string | Raw | Tagged | FormList | FormObject} Form */
 /** @typedef {Form[]} FormList */
@@ -60,24 +59,19 @@ function writeTagged({ tag, content }, style) {
 
 /** A double holds every decimal of at most 15 digits whose exponent has at most two. */
 const LONG_NUMBER = /[\d.]{16}|\d[eE][+-]?\d{3}/;
-const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 
 /**
  * A number that a double would round becomes a BigInt if it is written as an integer, otherwise a string with its digits.
  * @param {string} text @returns {any}
  */
 function parse(text) {
-  const value = JSON.parse(text);
-  if (!LONG_NUMBER.test(text)) return value;
-  // Node 20 does not show a reviver the source of a number, so such numbers travel as strings that no data can contain.
-  const marker = randomUUID();
-  const marked = text.replace(STRING_OR_NUMBER, (token) => (token.startsWith('"') || fits(token) ? token : `"${marker}${token}"`));
-  if (marked.length === text.length) return value;
-  return JSON.parse(marked, (_, item) => {
-    if (typeof item !== "string" || !item.startsWith(marker)) return item;
-    const literal = item.slice(marker.length);
-    return /^-?\d+$/.test(literal) ? BigInt(literal) : literal;
-  });
+  return JSON.parse(text, LONG_NUMBER.test(text) ? unrounded : undefined);
+}
+
+/** @param {string} _name @param {unknown} value @param {{ source?: string }} [context] @returns {unknown} */
+function unrounded(_name, value, { source = "" } = {}) {
+  if (typeof value !== "number" || fits(source)) return value;
+  return /^-?\d+$/.test(source) ? BigInt(source) : source;
 }
 
 /**

@@ -1,4 +1,4 @@
-"""Runs any release of `hapax` from outside. Only the standard library of Python 3.11 is needed."""
+"""Runs any release of `hapax` from outside. Only the standard library of Python 3.15 is needed."""
 
 import os
 import tempfile

@@ -51,7 +51,7 @@ def built(release: Release, language: str) -> Command:
         if language == "typescript":
             compile_typescript(release, source, directory)
         elif language == "go":
-            (directory / "go.mod").write_text(f'module service\ngo 1.22\nrequire hapax v0.0.0\nreplace hapax => "{sdk}"\n')
+            (directory / "go.mod").write_text(f'module service\ngo 1.27\nrequire hapax v0.0.0\nreplace hapax => "{sdk}"\n')
             tools.build("go", "build", cwd=directory)
             tools.build("go", "vet", cwd=directory)
         elif language == "spring":

@@ -22,7 +22,7 @@ WORK = Path(os.environ.get("HAPAX_SDK_WORK") or SCRATCH).resolve()
 GO_ENV = {"GOTOOLCHAIN": "local", "GOWORK": "off", "GOFLAGS": "-buildvcs=false -mod=mod"}
 #: With these options a JVM starts faster.
 JAVA = ("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData")
-JAVAC = ("javac", *(f"-J{it}" for it in JAVA[1:]), "--release", "17", "-g", "-encoding", "UTF-8", "-proc:none")
+JAVAC = ("javac", *(f"-J{it}" for it in JAVA[1:]), "--release", "25", "-g", "-encoding", "UTF-8", "-proc:none")
 #: A released program may use what has been deprecated since.
 JAVA_LINTS = ("-Xlint:all,-deprecation", "-Werror")
 
@@ -70,7 +70,7 @@ def jars(pom: Path = COMPAT / "harness/pom.xml") -> str:
 
     def install(directory: Path) -> None:
         (directory / "pom.xml").write_text(text)
-        goal = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies"
+        goal = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies"
         build("mvn", "--batch-mode", "--quiet", goal, "-DoutputDirectory=.", cwd=directory)
 
     return f"{made_once(WORK / 'compat', 'jars', text, install)}/*"

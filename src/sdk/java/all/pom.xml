@@ -17,7 +17,7 @@
     <plugins>
       <plugin>
         <artifactId>maven-install-plugin</artifactId>
-        <version>3.1.4</version>
+        <version>3.2.0</version>
         <configuration><skip>true</skip></configuration>
       </plugin>
     </plugins>

@@ -8,7 +8,7 @@
   <version>0</version>
 
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <boot.version>3.5.16</boot.version>
     <build.root>${project.basedir}/../target/spring-boot-${boot.version}</build.root>
@@ -87,7 +87,7 @@
     <dependency>
       <groupId>org.springframework.retry</groupId>
       <artifactId>spring-retry</artifactId>
-      <version>2.0.12</version>
+      <version>2.0.13</version>
       <scope>test</scope>
     </dependency>
     <dependency>
@@ -117,7 +117,7 @@
     <profile>
       <id>boot4</id>
       <properties>
-        <boot.version>4.2.0</boot.version>
+        <boot.version>4.2.1</boot.version>
         <kafka.group>org.springframework.boot</kafka.group>
         <kafka.starter>spring-boot-starter-kafka</kafka.starter>
         <rabbit.starter>spring-boot-starter-rabbitmq</rabbit.starter>
@@ -129,14 +129,14 @@
     <directory>${build.root}</directory>
     <pluginManagement>
       <plugins>
-        <plugin><artifactId>maven-dependency-plugin</artifactId><version>3.8.1</version></plugin>
-        <plugin><artifactId>maven-resources-plugin</artifactId><version>3.3.1</version></plugin>
+        <plugin><artifactId>maven-dependency-plugin</artifactId><version>3.11.0</version></plugin>
+        <plugin><artifactId>maven-resources-plugin</artifactId><version>3.5.0</version></plugin>
       </plugins>
     </pluginManagement>
     <plugins>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.14.0</version>
+        <version>3.16.0</version>
         <configuration>
           <proc>none</proc>
           <parameters>true</parameters>
@@ -159,7 +159,7 @@
       </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
-        <version>3.5.3</version>
+        <version>3.7.0</version>
         <configuration>
           <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC "-Djava.io.tmpdir=${project.build.directory}"</argLine>
           <failIfNoTests>true</failIfNoTests>

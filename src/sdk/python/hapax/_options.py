@@ -36,7 +36,7 @@ class ExceptionFilter:
 
     def matches(self, error: BaseException) -> bool:
         """Never raises: a predicate that fails selects nothing. A group matches only if each of its exceptions does too."""
-        return self._selects(error) and (not _is_group(error) or self._selects_each(error))
+        return self._selects(error) and (not isinstance(error, BaseExceptionGroup) or self._selects_each(error))
 
     def _selects(self, error: BaseException) -> bool:
         return any(isinstance(error, it) if isinstance(it, type) else self._holds(it, error) for it in self._matchers)
@@ -47,7 +47,10 @@ class ExceptionFilter:
         def selects_alone(part: BaseException) -> bool:
             return any(self._holds(it, group.derive([part])) for it in self._matchers if not isinstance(it, type))
 
-        return all(self._selects_each(it) if _is_group(it) else selects_alone(it) or self._selects(it) for it in group.exceptions)
+        return all(
+            self._selects_each(it) if isinstance(it, BaseExceptionGroup) else selects_alone(it) or self._selects(it)
+            for it in group.exceptions
+        )
 
     def _holds(self, predicate: Callable[[Any], object], error: BaseException) -> bool:
         if not isinstance(error, Exception):  # An interrupt says nothing about the effect.
@@ -137,10 +140,6 @@ def accepts(function: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[st
     except TypeError:
         return False
     return True
-
-
-def _is_group(error: BaseException) -> bool:
-    return any(kind.__name__ == "BaseExceptionGroup" for kind in type(error).__mro__)  # Python 3.10 has it from a package.
 
 
 def _takes_one(function: object) -> bool:

@@ -48,13 +48,10 @@ def _duration(text: str) -> datetime.timedelta:
     return datetime.timedelta(microseconds=int(Fraction(text.replace("PT", "").removesuffix("S")) * 1_000_000))
 
 
-def _moment(text: str) -> datetime.datetime:
-    return datetime.datetime.fromisoformat(text.replace("Z", "+00:00"))  # Python 3.10 does not read the letter.
-
-
 #: Each type that JSON has as text, and what reads that. A subclass stands before its base.
 SCALARS: Final[dict[type, Callable[[str], Any]]] = {
-    datetime.datetime: _moment, datetime.date: datetime.date.fromisoformat, datetime.time: datetime.time.fromisoformat,
+    datetime.datetime: datetime.datetime.fromisoformat, datetime.date: datetime.date.fromisoformat,
+    datetime.time: datetime.time.fromisoformat,
     datetime.timedelta: _duration, bytes: base64.b64decode, bytearray: lambda text: bytearray(base64.b64decode(text)),
     **{kind: kind for kind in (
         Decimal, Fraction, uuid.UUID, pathlib.Path, pathlib.PurePosixPath, pathlib.PureWindowsPath, ipaddress.IPv4Interface,

@@ -8,7 +8,7 @@ import org.junit.jupiter.api.extension.ExtensionContext.Store.CloseableResource;
 import org.junit.jupiter.api.extension.ParameterContext;
 import org.junit.jupiter.api.extension.ParameterResolver;
 
-/** For JUnit 5: fills in parameters of the types {@link TestNode}, one for the run, and {@link HapaxClient}, one for each test. */
+/** For JUnit: fills in parameters of the types {@link TestNode}, one for the run, and {@link HapaxClient}, one for each test. */
 public final class HapaxExtension implements ParameterResolver {
     private static final Namespace NAMESPACE = Namespace.create(HapaxExtension.class);
 
