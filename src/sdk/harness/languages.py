@@ -48,7 +48,7 @@ class Language:
             raise SystemExit(f"{self.name}/tasks {' '.join(task)} failed:\n{done.stdout}{done.stderr}")
         return done.stdout
 
-    def prepared(self) -> "Language":
+    def prepared(self) -> Language:
         self.run("prepare")
         return self
 

@@ -58,7 +58,7 @@ class Server:
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("HAPAX_")}
         self._env = {**inherited, **env, "PORT": str(self.port), "TMPDIR": str(directory)}
 
-    def __enter__(self) -> "Server":
+    def __enter__(self) -> Server:
         with self._log.open("ab") as log:
             self.process = subprocess.Popen(self._command, env=self._env, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                             start_new_session=True)

@@ -102,7 +102,7 @@ class Service:
                 command, cwd=config.parent, env=environment(env), stdin=subprocess.PIPE, stdout=log, stderr=log
             )
 
-    def __enter__(self) -> "Service":
+    def __enter__(self) -> Service:
         return self
 
     def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:

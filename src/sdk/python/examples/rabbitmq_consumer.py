@@ -4,7 +4,7 @@ import json
 import logging
 import os
 import time
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from urllib.error import HTTPError
 from urllib.parse import quote
 from urllib.request import urlopen
@@ -54,7 +54,7 @@ def pay(body, queued_ms):
         lambda run: ask_bank("/charges", body, {402: hapax.Reject("declined"), 429: hapax.NothingHappened("the bank is busy")}),
         recover=lambda doubt: ask_bank("/charges/" + quote(doubt.key, safe=""), None, {404: hapax.NothingHappened("not found")}),
         recover_after=RECOVER_AFTER, wait_ms=1000,
-        queued_at=datetime.fromtimestamp(max(queued_ms, STARTED_AT_MS) / 1000, timezone.utc),
+        queued_at=datetime.fromtimestamp(max(queued_ms, STARTED_AT_MS) / 1000, UTC),
     )
 
 

@@ -42,6 +42,6 @@ def chosen_request(choose: Callable[..., Any], args: tuple[Any, ...], kwargs: di
 
 
 def _is_missing(value: Any) -> bool:
-    if type(value) in (dict, list, tuple):
-        return bool(value) and all(map(_is_missing, value.values() if isinstance(value, dict) else value))
+    if type(value) in (dict, frozendict, list, tuple):
+        return bool(value) and all(map(_is_missing, value.values() if isinstance(value, (dict, frozendict)) else value))
     return value is None

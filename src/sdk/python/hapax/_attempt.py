@@ -36,13 +36,13 @@ _log = logging.getLogger("hapax")
 _REFUSAL_BYTES_MAX: Final = 32 << 10  # Fits into a result even if every byte is escaped.
 
 #: The attempts whose work has led to the code that runs now.
-_enclosing: contextvars.ContextVar[tuple["Attempt", ...]] = contextvars.ContextVar("hapax_enclosing", default=())
+_enclosing: contextvars.ContextVar[tuple[Attempt, ...]] = contextvars.ContextVar("hapax_enclosing", default=())
 
 #: If a caller sets this list, it gets the exceptions that have left a key in doubt.
 left_doubt: contextvars.ContextVar[list[BaseException] | None] = contextvars.ContextVar("hapax_left_doubt", default=None)
 
 #: The attempts whose success waits for a commit, by their address.
-_uncommitted: dict[tuple[Any, ...], "Attempt"] = {}
+_uncommitted: dict[tuple[Any, ...], Attempt] = {}
 #: Only the context that has set a variable can reset it. A pooled thread serves many requests, but each has its own context.
 _context_probe: contextvars.ContextVar[None] = contextvars.ContextVar("hapax_context_probe")
 

@@ -14,6 +14,7 @@ from ._aio import AsyncClient, AsyncRun, on_loop, start
 from ._arguments import all_arguments, chosen_request
 from ._attempt import Awaited, Handover
 from ._client import Client, shared_client
+from ._hints import signature_of
 from ._lazy import Layer, is_loop_running, layer_of, needs_loop, restore
 from ._options import accepts
 from ._routed import refuse_registered
@@ -61,7 +62,7 @@ class _Decorated:
         self._function, self._operation, self._key, self._request, self._client = function, operation, key, request, client
         # An iterator of exception classes would be used up by the first call.
         self._options: dict[str, Any] = {name: tuple(it) if isinstance(it, Iterator) else it for name, it in options.items()}
-        self._signature = inspect.signature(function)
+        self._signature = signature_of(function)
         parameters = [parameter for name, parameter in self._signature.parameters.items() if name != "run"]
         self._outer_signature = self._signature.replace(parameters=parameters)
         #: What a function that is not declared `async` has been seen to return, if that needs an event loop.

@@ -2,7 +2,7 @@
 
 import base64
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from ._revisions import read_revision
@@ -60,4 +60,4 @@ def is_due(answer: Answer, after: timedelta) -> bool:
 
 
 def _attempt(answer: Answer) -> tuple[int, int, datetime]:
-    return int(answer["token"]), answer["attempt"], datetime.fromtimestamp(answer["since_ms"] / 1000, timezone.utc)
+    return int(answer["token"]), answer["attempt"], datetime.fromtimestamp(answer["since_ms"] / 1000, UTC)

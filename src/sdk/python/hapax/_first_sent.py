@@ -1,13 +1,13 @@
 """The times of a claim. `first_sent` is sent as a text, which the node reads and checks."""
 
 from collections.abc import Mapping
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any, Final
 
 from ._forms import BadValueError
 from ._text import message
 
-_EPOCH: Final = datetime(1970, 1, 1, tzinfo=timezone.utc)
+_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 def first_sent_members(members: Mapping[str, Any]) -> dict[str, str]:

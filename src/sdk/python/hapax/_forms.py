@@ -21,7 +21,7 @@ from typing import Any, Final
 
 BYTES: Final = (bytes, bytearray, memoryview)
 # Named types only: another mapping may hide content from `items()`, as those with several values for a key do.
-MAPPINGS: Final = (dict, types.MappingProxyType, UserDict, ChainMap)
+MAPPINGS: Final = (dict, frozendict, types.MappingProxyType, UserDict, ChainMap)
 SEQUENCES: Final = (list, tuple, deque, UserList, KeysView, ValuesView)
 SETS: Final = (set, frozenset)
 _WRITTEN_BY_STR: Final = (

@@ -5,6 +5,7 @@ import inspect
 import sys
 import types
 import typing
+from annotationlib import Format, get_annotations
 from collections import abc
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Final
@@ -31,6 +32,11 @@ def result_hint(function: Callable[..., Any], layers: Sequence[Layer]) -> Any:
     return hint
 
 
+def signature_of(function: Callable[..., Any], *, follow_wrapped: bool = True) -> inspect.Signature:
+    """Its parameters, whatever their annotations name."""
+    return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF)
+
+
 def field_hints(kind: type, arguments: tuple[Any, ...] = ()) -> dict[str, Any]:
     """The annotations of a class and its bases. `arguments` stand for its type variables."""
     bound = dict(zip(getattr(kind, "__parameters__", ()), arguments, strict=False))
@@ -39,7 +45,7 @@ def field_hints(kind: type, arguments: tuple[Any, ...] = ()) -> dict[str, Any]:
 
 def options_of(hint: Any) -> Iterator[Any]:
     """The members of a union, or the hint itself, without aliases."""
-    if typing.get_origin(hint) in (typing.Union, types.UnionType):
+    if typing.get_origin(hint) is typing.Union:
         for member in typing.get_args(hint):
             yield from options_of(member)
     elif typing.get_origin(hint) is typing.Annotated:
@@ -66,7 +72,7 @@ def _declared_hints(kind: type) -> dict[str, Any]:
 
 def _annotations(owner: Any) -> dict[str, Any]:
     try:
-        return inspect.get_annotations(owner)
+        return get_annotations(owner, format=Format.FORWARDREF)
     except Exception:
         return {}
 

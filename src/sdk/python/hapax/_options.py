@@ -12,6 +12,7 @@ from datetime import timedelta
 from typing import Any, Final
 
 from ._forms import BadValueError
+from ._hints import signature_of
 
 _log = logging.getLogger("hapax")
 _RETENTION_MS_MAX: Final = 2**64 - 1
@@ -136,7 +137,7 @@ def accepts(function: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[st
     if not inspect.isfunction(function) or hasattr(function, "__signature__"):  # Other signatures may be untrue.
         return True
     try:
-        inspect.signature(function, follow_wrapped=False).bind(*args, **kwargs)
+        signature_of(function, follow_wrapped=False).bind(*args, **kwargs)
     except TypeError:
         return False
     return True

@@ -66,7 +66,7 @@ def _by_hint(form: Any, options: list[Any]) -> Any:
         try:
             if isinstance(form, _plain(option)) or _is_rebuilt(class_of(option)):
                 return _as(form, option)
-        except Exception as error:  # noqa: PERF203
+        except Exception as error:
             failure = failure or error
     if failure:
         raise failure
@@ -140,7 +140,7 @@ def _items(form: list[Any], tags: list[Tag], hint: Any) -> list[Any]:
     arguments = typing.get_args(hint)
     has_places = class_of(hint) is tuple and ... not in arguments
     hints = [*arguments, *[Any] * len(form)] if has_places else [arguments[0] if arguments else Any] * len(form)
-    return list(map(rebuild, form, tags or [None] * len(form), hints))
+    return list(map(rebuild, form, tags or [None] * len(form), hints, strict=False))
 
 
 def _members(form: dict[str, Any], tag: Tag, hint: Any) -> dict[Any, Any]:

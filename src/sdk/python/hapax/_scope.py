@@ -28,7 +28,7 @@ class Scope:
 _scopes: ContextVar[tuple[Scope, ...]] = ContextVar("hapax_scopes", default=())
 
 #: The task that awaits the innermost work or lookup.
-own_task: ContextVar["asyncio.Task[object] | None"] = ContextVar("hapax_own_task", default=None)
+own_task: ContextVar[asyncio.Task[object] | None] = ContextVar("hapax_own_task", default=None)
 
 
 def scopes() -> tuple[Scope, ...]:

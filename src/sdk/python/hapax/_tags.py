@@ -59,7 +59,7 @@ SCALARS: Final[dict[type, Callable[[str], Any]]] = {
     )},
 }
 SEQUENCE_TYPES: Final = (tuple, set, frozenset, deque, list)
-MAPPING_TYPES: Final = (Counter, OrderedDict, types.SimpleNamespace, dict)
+MAPPING_TYPES: Final = (Counter, OrderedDict, types.SimpleNamespace, frozendict, dict)
 #: The tag of a key that is a number, a boolean or None.
 JSON_KEY: Final = "key"
 

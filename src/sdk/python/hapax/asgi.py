@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final, Unpack
 
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
@@ -19,9 +19,6 @@ from ._http.exchange import EXCHANGE, Exchange, refuse_nesting
 from ._http.head import Head
 from ._http.route import RouteOptions
 from ._http.table import PathTable, Routes
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 __all__ = ["IdempotencyMiddleware"]
 

@@ -5,7 +5,7 @@ import inspect
 import logging
 import time
 from collections.abc import Callable
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any, Final, NoReturn, cast
 
 import celery
@@ -105,7 +105,7 @@ def _can_be_lifted(error: Exception) -> bool:
 
 def _queued_at(function: Callable[..., Any]) -> datetime | None:
     seconds = (current_task.request.headers or {}).get(_QUEUED_AT_HEADER) if _is_delivery(current_task, function) else None
-    return None if seconds is None else datetime.fromtimestamp(int(seconds), timezone.utc)
+    return None if seconds is None else datetime.fromtimestamp(int(seconds), UTC)
 
 
 def _revision(option: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> int | None:
@@ -160,7 +160,7 @@ def _park(sender: Task, exception: BaseException, **_: object) -> None:
         try:
             with _confirming(sender) as connection:  # `apply_async` would refuse arguments that do not fit the function.
                 sender.app.send_task(sender.name, signature.args, signature.kwargs, connection=connection, **options)
-        except Exception:  # noqa: PERF203
+        except Exception:
             _log.exception("%s[%s] cannot be parked in %s", sender.name, request.id, name)
             time.sleep(_PARK_BACKOFF_S)
         else:

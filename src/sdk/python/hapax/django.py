@@ -78,7 +78,7 @@ class IdempotencyMiddleware:
         if request._hapax_call:
             request._hapax_call.raised = Raised(exception)
 
-    def _prepare(self, request: HttpRequest) -> "_Call | None":
+    def _prepare(self, request: HttpRequest) -> _Call | None:
         """Reads the body before the check for CSRF parses it as a form, which may keep no bytes."""
         if hasattr(request, "_hapax_call"):
             raise ImproperlyConfigured("IdempotencyMiddleware is in MIDDLEWARE twice")

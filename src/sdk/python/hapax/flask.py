@@ -7,7 +7,7 @@ from __future__ import annotations
 import io
 from collections.abc import Callable, Iterable
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Unpack
 
 from flask import Flask, current_app, g, got_request_exception, request
 from flask.typing import ResponseReturnValue
@@ -26,7 +26,6 @@ from ._http.table import Routes, Table, as_sent
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import StartResponse, WSGIApplication, WSGIEnvironment
-    from typing_extensions import Unpack
 
 __all__ = ["Idempotency"]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import io
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Unpack
 
 from ._http.body import read_environ
 from ._http.buffer import Buffer
@@ -20,7 +20,6 @@ from ._lazy import Layer, finish
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import StartResponse, WSGIApplication, WSGIEnvironment
-    from typing_extensions import Unpack
 
 __all__ = ["IdempotencyMiddleware"]
 

@@ -4,7 +4,7 @@ import asyncio
 import sqlite3
 import unittest
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from importlib.util import find_spec
 
 import hapax
@@ -67,7 +67,7 @@ class Arguments(KeyedTest):
 
     def test_a_brokers_time_is_a_datetime(self):
         self.assertRaisesRegex(ValueError, "queued_at", self.execute, 1, self.ran.append, queued_at=1_700_000_000)
-        self.assertEqual(self.execute(1, lambda run: 7, queued_at=datetime.now(timezone.utc)).value, 7)
+        self.assertEqual(self.execute(1, lambda run: 7, queued_at=datetime.now(UTC)).value, 7)
 
 
 class Types(KeyedTest):

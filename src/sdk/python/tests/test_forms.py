@@ -6,7 +6,7 @@ import subprocess
 import sys
 import unittest
 from collections import deque
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from functools import cached_property
 from importlib.util import find_spec
@@ -208,7 +208,7 @@ class Results(KeyedTest):
         self.assertTrue(5 < omitted < 40, omitted)
 
     def test_ordinary_types_have_an_exact_form(self):
-        value = {UUID(int=1): [Decimal("9.90"), date(2026, 1, 2), datetime(2026, 1, 2, 3, 4, 5, 6, timezone.utc), time(1),
+        value = {UUID(int=1): [Decimal("9.90"), date(2026, 1, 2), datetime(2026, 1, 2, 3, 4, 5, 6, UTC), time(1),
                                timedelta(seconds=-1.5), timedelta(seconds=100), Charge(Side.BUY), {2, 1}, b"a", 10**30]}
         form = {"00000000-0000-0000-0000-000000000001": ["9.90", "2026-01-02", "2026-01-02T03:04:05.000006+00:00", "01:00:00",
                                                          "-PT1.5S", "PT100S", {"amount": "buy"}, [1, 2], "YQ==", 10**30]}

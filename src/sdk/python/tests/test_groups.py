@@ -17,7 +17,8 @@ class Groups(KeyedTest):
         return self.state()
 
     def test_a_step_that_may_have_happened_leaves_doubt(self):
-        for errors in ([ConnectionRefusedError(), TimeoutError()], [ExceptionGroup("inner", [TimeoutError(), ConnectionRefusedError()])]):
+        inner = ExceptionGroup("inner", [TimeoutError(), ConnectionRefusedError()])
+        for errors in ([ConnectionRefusedError(), TimeoutError()], [inner]):
             for options in ({"retryable": has_refusal}, {"rejected": has_refusal}, {"retryable": ExceptionGroup}):
                 self.assertEqual(self.state_after(errors, **options), "in_doubt", options)
 

@@ -5,12 +5,12 @@ import unittest
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from fractions import Fraction
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Generic, NamedTuple, TypedDict, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypedDict
 from uuid import UUID
 
 import hapax
@@ -18,7 +18,8 @@ import hapax
 from .support import OPERATION, KeyedTest, raising
 from .values import Level, Side
 
-T = TypeVar("T")
+if TYPE_CHECKING:
+    from bank import Account
 
 
 @dataclass(frozen=True)
@@ -29,7 +30,7 @@ class Line:
 
 @dataclass
 class Receipt:
-    lines: "list[Line]"
+    lines: list[Line]
     paid: date | None = None
 
 
@@ -39,7 +40,7 @@ class CardReceipt(Receipt):
 
 
 @dataclass
-class Page(Generic[T]):
+class Page[T]:
     items: list[T]
 
 
@@ -60,6 +61,12 @@ class Paid:
 @dataclass
 class Declined:
     reason: str = ""
+
+
+@dataclass
+class Booking:
+    line: Line
+    account: Account | None = None
 
 
 class Split(NamedTuple):
@@ -92,8 +99,8 @@ class Results(KeyedTest):
     def test_built_in_types_need_no_annotation(self):
         for value in [
             Decimal("1.50"), (1, [Fraction(1, 3)]), {1: b"a", None: date(2026, 1, 2), UUID(int=1): {2}, 1.5: Path("a")},
-            [datetime(2026, 1, 2, tzinfo=timezone.utc), timedelta(days=-400, microseconds=1), "1.50"], Counter(a=2),
-            [{"fee": Decimal(number)} for number in range(3000)], frozenset({(Decimal("1.0"), 2)}),
+            [datetime(2026, 1, 2, tzinfo=UTC), timedelta(days=-400, microseconds=1), "1.50"], Counter(a=2),
+            [{"fee": Decimal(number)} for number in range(3000)], frozenset({(Decimal("1.0"), 2)}), frozendict(fee=Decimal(1)),
         ]:
             self.assert_all_get(value, value)
 
@@ -111,6 +118,14 @@ class Results(KeyedTest):
         self.assert_all_get({"side": "buy", "price": Decimal("1.50")}, LINE, "OnlyForTypeCheckers")
         self.assert_all_get([{"side": "buy", "price": "1.50"}], {LINE})
         self.assert_all_get({"other": 1}, {"other": 1}, Receipt)
+
+    def test_a_name_that_only_type_checkers_import_spoils_no_other_annotation(self):
+        @self.decorate()
+        def book(account: Account | None) -> Booking:
+            self.ran.append(1)
+            return Booking(LINE, account)
+
+        self.assertEqual([book(None), book(None), self.ran], [Booking(LINE), Booking(LINE), [1]])
 
     def test_coroutines_and_generators(self):
         async def fetch() -> Line:

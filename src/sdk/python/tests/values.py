@@ -3,7 +3,7 @@
 import enum
 from collections import OrderedDict, deque, namedtuple
 from dataclasses import dataclass
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from typing import Any
 from uuid import UUID
@@ -32,7 +32,7 @@ class Level(enum.IntEnum):
     HIGH = 7
 
 
-class Currency(str, enum.Enum):
+class Currency(str, enum.Enum):  # noqa: UP042
     EUR = "eur"
 
 
@@ -51,7 +51,7 @@ JSON_SCALARS = [
 OTHER_SCALARS = [
     b"", b"a", b"\xff", Decimal("9.99"), Decimal("1.000000000000000000000000000000001"),
     Decimal("1.000000000000000000000000000000002"), Decimal("1E+400"), date(2026, 1, 2), datetime(2026, 1, 2),
-    datetime(2026, 1, 2, microsecond=1), datetime(2026, 1, 2, tzinfo=timezone.utc), time(1), timedelta(microseconds=1),
+    datetime(2026, 1, 2, microsecond=1), datetime(2026, 1, 2, tzinfo=UTC), time(1), timedelta(microseconds=1),
     timedelta(microseconds=-1), timedelta(days=1), UUID(int=1), UUID(int=2), Side.BUY, Side.SELL, Order.BUY, 10**30, 10**30 + 1,
 ]
 WITHOUT_FORM = [float("nan"), float("inf"), object(), 1j, "\ud83d", len, Charge]

@@ -23,7 +23,7 @@ BODY: Final = "http.response.body"
 #: Where a scope has its outlet.
 OUTLET: Final = "hapax.outlet"
 
-_current: ContextVar["Outlet | None"] = ContextVar("hapax_outlet", default=None)
+_current: ContextVar[Outlet | None] = ContextVar("hapax_outlet", default=None)
 
 
 class Outlet:

@@ -46,7 +46,7 @@ class Exchange(Holder):
         self.added_headers: Headers = []
 
     @classmethod
-    def of(cls, named: Route | None, head: Head, parameters: Mapping[str, Any]) -> "Exchange | None":
+    def of(cls, named: Route | None, head: Head, parameters: Mapping[str, Any]) -> Exchange | None:
         """None for a request that passes, with its body unread. `parameters` are those in the path."""
         if named is None or (route := named.for_request(head)) is None:
             return None

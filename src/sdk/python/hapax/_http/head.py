@@ -32,7 +32,7 @@ class Head:
     is_http2: bool
 
     @classmethod
-    def of_environ(cls, environ: Mapping[str, Any], path: str | None = None) -> "Head":
+    def of_environ(cls, environ: Mapping[str, Any], path: str | None = None) -> Head:
         """`path` is the whole decoded path, for a framework that has changed `PATH_INFO`."""
 
         def header(name: str) -> list[str]:
@@ -48,7 +48,7 @@ class Head:
         return cls(environ["REQUEST_METHOD"].upper(), sent or "/", environ.get("QUERY_STRING", ""), header, is_http2)
 
     @classmethod
-    def of_scope(cls, scope: Mapping[str, Any]) -> "Head":
+    def of_scope(cls, scope: Mapping[str, Any]) -> Head:
         headers: dict[str, list[str]] = {}
         for name, value in scope["headers"]:
             headers.setdefault(name.decode("latin-1").lower(), []).append(value.decode("latin-1"))

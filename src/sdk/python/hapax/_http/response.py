@@ -24,12 +24,12 @@ class Response:
         self.headers: Headers = list(headers.items() if isinstance(headers, Mapping) else headers)
 
     @classmethod
-    def json(cls, value: Any, status: int = 200) -> "Response":
+    def json(cls, value: Any, status: int = 200) -> Response:
         """A response whose body is the JSON form of `value`."""
         return cls(status, {"content-type": "application/json"}, result_json(value))
 
     @classmethod
-    def _from_wire(cls, http: Mapping[str, Any]) -> "Response":
+    def _from_wire(cls, http: Mapping[str, Any]) -> Response:
         return cls(http["status"], [(name, value) for name, value in http["headers"]], base64.b64decode(http["body"]))
 
     def _to_wire(self, is_whole: bool = True) -> dict[str, Any]:

@@ -126,7 +126,7 @@ class Route:
         else:
             self._for_other_methods = Route({name: options.get(name) for name in _FOR_ANY_REQUEST})._with_optional_key()
 
-    def for_request(self, head: Head) -> "Route | None":
+    def for_request(self, head: Head) -> Route | None:
         """The options for a request with this method, or None if it passes."""
         if self.checks_signature and self.is_webhook:  # Its handler relies on that, whatever the method.
             return self
@@ -165,7 +165,7 @@ class Route:
         name = caller.encode(errors="surrogatepass")
         return f"{self.tenant}/{name.decode() if _PLAIN_CALLER.fullmatch(name) else hashlib.sha256(name).hexdigest()}"
 
-    def _with_optional_key(self) -> "Route":
+    def _with_optional_key(self) -> Route:
         route = copy.copy(self)
         route.required = False
         route.rules = {**self.rules, "required": False}

@@ -2,7 +2,7 @@
 
 import asyncio
 import sys
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from urllib.error import HTTPError
 
 import fastapi
@@ -117,7 +117,7 @@ def test_an_empty_key_is_not_an_absent_one(serve):
 
 @pytest.mark.parametrize(("age_days", "status"), [(0, 200), (99, 410), (-1, 400), (None, 400)])
 def test_a_function_says_when_a_request_was_first_sent(serve, age_days, status):
-    sent = None if age_days is None else datetime.now(timezone.utc) - timedelta(age_days)
+    sent = None if age_days is None else datetime.now(UTC) - timedelta(age_days)
     assert serve(list, first_sent=lambda request: sent, first_sent_from="key")() == status
 
 
