@@ -36,8 +36,8 @@ def compile_typescript(release: Release, source: Path, directory: Path) -> Path:
     package = directory / "package"
     release.install_typescript_sdk(package)
     shutil.copy(source, package / "main.mts")
-    options = ("--strict", "--skipLibCheck", "--module", "nodenext", "--target", "es2022", "--types", "node")
-    tools.build(directory / "node_modules/.bin/tsc", *options, "main.mts", cwd=package)
+    options = ("--ignoreConfig", "--strict", "--skipLibCheck", "--module", "nodenext", "--target", "es2022", "--types", "node")
+    tools.build(directory / "node_modules/typescript/bin/tsc", *options, "main.mts", cwd=package)
     return package / "main.mjs"
 
 

@@ -3,7 +3,7 @@
 const { warn } = require("../log.cjs");
 const { REPLACED } = require("./attempt.cjs");
 const { HeldResponse } = require("./held-response.cjs");
-const { isRoute, unwrapped } = require("./hono-order.cjs");
+const { isRoute, routesOf, unwrapped } = require("./hono-order.cjs");
 const { isCorsHeader } = require("./responses.cjs");
 const { wasPassedOn } = require("./routing.cjs");
 
@@ -13,17 +13,36 @@ const { wasPassedOn } = require("./routing.cjs");
 const CHECKS = ["basicAuth", "bearerAuth", "bodyLimit", "csrf", "jwk", "jwt"];
 
 /**
- * @param {Context} c After the handlers. @param {number} ownIndex The middleware's among the matched routes.
- * @param {Function} middleware @returns {import("./routing.cjs").Routing}
+ * Follows the request from the middleware on. Hono 5 sets the index of the route back as each handler returns.
+ * @param {Context} c @param {Function} middleware @returns {() => import("./routing.cjs").Routing} For after the handlers.
  */
-function routingOf({ req, res: { status } }, ownIndex, middleware) {
-  const routes = req.matchedRoutes;
-  const last = routes[req.routeIndex];
+function watchRouting(c, middleware) {
+  const ownIndex = c.req.routeIndex;
+  const outer = Object.getOwnPropertyDescriptor(c.req, "routeIndex");
+  let [index, lastIndex] = [ownIndex, ownIndex];
+  Object.defineProperty(c.req, "routeIndex", {
+    get: () => index,
+    set(next) {
+      index = next;
+      queueMicrotask(() => (lastIndex = Math.max(lastIndex, index))); // Not at once: `every` sets a wrong one for a moment.
+      outer?.set?.(next); // An outer middleware of ours watches too.
+    },
+  });
+  return () => routingOf(c, ownIndex, lastIndex, middleware);
+}
+
+/**
+ * @param {Context} c @param {number} ownIndex The middleware's among the matched routes.
+ * @param {number} lastIndex That of the last one that ran. @param {Function} middleware @returns {import("./routing.cjs").Routing}
+ */
+function routingOf(c, ownIndex, lastIndex, middleware) {
+  const [routes, { status }] = [routesOf(c), c.res];
+  const last = routes[lastIndex];
   // Hono's own 404 follows a last handler that calls `next`.
-  const fellThrough = status === 404 && req.routeIndex === routes.length - 1 && unwrapped(last.handler).length > 1;
+  const fellThrough = status === 404 && lastIndex === routes.length - 1 && unwrapped(last.handler).length > 1;
   if (fellThrough && unwrapped(last.handler) === middleware) return "unmatched";
 
-  const after = routes.slice(ownIndex + 1, req.routeIndex + 1);
+  const after = routes.slice(ownIndex + 1, lastIndex + 1);
   const isCheck = (/** @type {Function} */ handler) => handler.length === 2 && CHECKS.includes(handler.name);
   const hasOnlyChecked = after.length > 0 && after.every(({ handler }) => isCheck(unwrapped(handler)));
   if (hasOnlyChecked && [401, 403, 413].includes(status)) return "refused";
@@ -59,4 +78,4 @@ function afterOuterMiddleware(c, attempt) {
   };
 }
 
-module.exports = { afterOuterMiddleware, routingOf };
+module.exports = { afterOuterMiddleware, watchRouting };

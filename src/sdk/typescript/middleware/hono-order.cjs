@@ -20,6 +20,15 @@ const unwrapped = (handler) => (handler.__COMPOSED_HANDLER ? unwrapped(handler._
 /** Whether it is a route, and not middleware for many. @param {Route} route @returns {boolean} */
 const isRoute = ({ method, path }) => method !== "ALL" || !isCatchAll(path);
 
+/**
+ * The routes that match the request. `hono/route` would know only the requests of its own copy of Hono, by a symbol.
+ * @param {{ req: any }} c @returns {Route[]}
+ */
+function routesOf({ req }) {
+  const [matches] = Object.getOwnPropertySymbols(Object.getPrototypeOf(req));
+  return req.matchedRoutes ?? req[matches][0].map((/** @type {[[Function, Route]]} */ [[, route]]) => route);
+}
+
 class OrderCheck {
   #viewOf;
   /** @type {WeakMap<Function, Guard>} */ #guards = new WeakMap();
@@ -94,10 +103,10 @@ class OrderCheck {
 /** @param {Context} c @returns {Route[]} */
 function matchedRoutesOf(c) {
   try {
-    return c.req.matchedRoutes;
+    return routesOf(c);
   } catch {
     return []; // No router has made this context, as in a test.
   }
 }
 
-module.exports = { OrderCheck, isRoute, unwrapped };
+module.exports = { OrderCheck, isRoute, routesOf, unwrapped };

@@ -1,8 +1,8 @@
 /** Middleware for Hono. Unlike a wrapper around `app.fetch`, it runs after authentication and sees the handler's exceptions. */
 "use strict";
 const { Guard, attemptOf, runOf } = require("./guard.cjs");
-const { afterOuterMiddleware, routingOf } = require("./hono-context.cjs");
-const { OrderCheck } = require("./hono-order.cjs");
+const { afterOuterMiddleware, watchRouting } = require("./hono-context.cjs");
+const { OrderCheck, routesOf } = require("./hono-order.cjs");
 const { headOf } = require("./node-exchange.cjs");
 const { Operations, demandOneRoute } = require("./operations.cjs");
 const { bodyFrom } = require("./request-body.cjs");
@@ -57,8 +57,8 @@ function idempotency(options) {
 }
 
 /** @param {Context} c @param {Guard} guard @returns {void} */
-function checkRecover({ req }, guard) {
-  const { method, path } = req.matchedRoutes[req.routeIndex];
+function checkRecover(c, guard) {
+  const { method, path } = routesOf(c)[c.req.routeIndex];
   if (guard.use.recover) demandOneRoute(!isCatchAll(path));
   if (method !== "GET") operations.add(`${method} ${path}`, `${method} ${path}`, guard.use);
 }
@@ -80,22 +80,23 @@ function showErrors(c, callback) {
 /** Hono's helpers pass their stream, and nothing else, to `newResponse`. @param {Context} c @returns {void} */
 function watchStreams(c) {
   const { newResponse } = c;
-  c.newResponse = (/** @type {any[]} */ ...args) => {
+  const value = (/** @type {any[]} */ ...args) => {
     if (args.length === 1 && args[0] instanceof ReadableStream && !showing.has(c)) attemptOf(c)?.spoil(UNSEEN_STREAM);
     return Reflect.apply(newResponse, c, args);
   };
+  Object.defineProperty(c, "newResponse", { value, configurable: true });
 }
 
 /** @param {Context} c @param {Request} request @param {() => Promise<void>} next @param {Function} [middleware] If it holds a claim. */
 async function handle(c, request, next, middleware) {
-  const ownIndex = c.req.routeIndex;
+  const routing = middleware && watchRouting(c, middleware);
   c.req.raw = request;
   if (middleware) watchStreams(c);
   await next();
   if (!c.finalized) throw new Error("the handler returned no Response"); // `c.res` would make up a 200.
   const { res: response, error } = c;
   const failure = error && { error, isDeliberate: isDeliberate(error), isHandled: true };
-  return { response, failure, routing: middleware && routingOf(c, ownIndex, middleware) };
+  return { response, failure, routing: routing?.() };
 }
 
 /**
@@ -124,7 +125,7 @@ function viewOf(c, source) {
     body: async (limit) => source.read(limit, await cachedBody(c, limit)),
     parameter(name) {
       const value = c.req.param(name);
-      if (value !== undefined || c.req.routePath.includes(`:${name}`)) return value;
+      if (value !== undefined || routesOf(c)[c.req.routeIndex].path.includes(`:${name}`)) return value;
       throw new Error(`key_from is path:${name}, so the idempotency middleware must be on a path with :${name}`);
     },
   };

@@ -84,8 +84,8 @@ async function serveFastify() {
   await app.listen({ port: PORT, host: HOST });
 }
 
-async function serveHono() {
-  const [{ Hono }, { serve }] = [await import("hono"), await import("@hono/node-server")];
+async function serveHono(subject) {
+  const [{ Hono }, { serve }] = [await import(subject), await import("@hono/node-server")];
   const { idempotency, runOf } = await import("hapax/hono");
   const respond = async (c) => toResponse(await handle((name) => c.req.header(name), await c.req.bytes(), runOf(c)));
   const app = new Hono();
@@ -124,6 +124,7 @@ const SUBJECTS = {
   express4: serveExpress,
   express: serveExpress,
   fastify: serveFastify,
+  hono4: serveHono,
   hono: serveHono,
   nestjs: serveNest,
   "nestjs-fastify": serveNest,

@@ -4,8 +4,8 @@
  */
 export function afterOuterMiddleware(c: Context, attempt: import("./attempt.cjs").Attempt): import("./web-exchange.cjs").Defer;
 /**
- * @param {Context} c After the handlers. @param {number} ownIndex The middleware's among the matched routes.
- * @param {Function} middleware @returns {import("./routing.cjs").Routing}
+ * Follows the request from the middleware on. Hono 5 sets the index of the route back as each handler returns.
+ * @param {Context} c @param {Function} middleware @returns {() => import("./routing.cjs").Routing} For after the handlers.
  */
-export function routingOf({ req, res: { status } }: Context, ownIndex: number, middleware: Function): import("./routing.cjs").Routing;
+export function watchRouting(c: Context, middleware: Function): () => import("./routing.cjs").Routing;
 import type { Context } from "hono";

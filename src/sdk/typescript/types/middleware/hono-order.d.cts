@@ -14,6 +14,13 @@ export class OrderCheck {
 }
 /** Whether it is a route, and not middleware for many. @param {Route} route @returns {boolean} */
 export function isRoute({ method, path }: Route): boolean;
+/**
+ * The routes that match the request. `hono/route` would know only the requests of its own copy of Hono, by a symbol.
+ * @param {{ req: any }} c @returns {Route[]}
+ */
+export function routesOf({ req }: {
+    req: any;
+}): Route[];
 /** @import { Context } from "hono" */
 /** @import { Guard, View } from "./guard.cjs" */
 /** @typedef {{ method: string, path: string, handler: Function }} Route */
