@@ -58,8 +58,8 @@ need_from_pypi() {
 
 # need_version PROGRAM ARGUMENT MINIMUM: a language of which Debian has no such release. The machine must bring it.
 need_version() {
-    [[ $("$1" "$2" 2>/dev/null) =~ [0-9]+(\.[0-9]+)* ]] && printf '%s\n' "$3" "${BASH_REMATCH[0]}" | sort --check=quiet --version-sort ||
-        skip "$1 $3 or later is missing"
+    [[ $("$1" "$2" 2>/dev/null) =~ [0-9]+(\.[0-9]+)* ]] || skip "$1 is missing"
+    printf '%s\n' "$3" "${BASH_REMATCH[0]}" | sort --check=quiet --version-sort || skip "$1 $3 or later is missing"
 }
 
 need_python() {

@@ -29,7 +29,7 @@ import org.junit.jupiter.api.Test;
 class TypesTest {
     private final HapaxClient standard = Environment.client().build();
     private final HapaxClient lenient = Environment.client().codec(new JacksonCodec(new ObjectMapper()
-            .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES).setSerializationInclusion(JsonInclude.Include.NON_NULL)))
+            .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES).setDefaultPropertyInclusion(JsonInclude.Include.NON_NULL)))
             .build();
 
     record Receipt(String id, Long amount) {}

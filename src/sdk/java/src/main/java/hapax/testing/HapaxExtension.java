@@ -4,15 +4,15 @@ import hapax.HapaxClient;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.ExtensionContext.Namespace;
-import org.junit.jupiter.api.extension.ExtensionContext.Store.CloseableResource;
 import org.junit.jupiter.api.extension.ParameterContext;
 import org.junit.jupiter.api.extension.ParameterResolver;
 
 /** For JUnit: fills in parameters of the types {@link TestNode}, one for the run, and {@link HapaxClient}, one for each test. */
+@SuppressWarnings({"deprecation", "try"}) // JUnit 5 has nothing in place of what JUnit 6 deprecates.
 public final class HapaxExtension implements ParameterResolver {
     private static final Namespace NAMESPACE = Namespace.create(HapaxExtension.class);
 
-    private record Owned(AutoCloseable resource) implements CloseableResource {
+    private record Owned(AutoCloseable resource) implements ExtensionContext.Store.CloseableResource, AutoCloseable {
         @Override
         public void close() throws Exception {
             resource.close();
