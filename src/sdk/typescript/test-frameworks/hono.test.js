@@ -5,9 +5,12 @@ import { getRequestListener } from "@hono/node-server";
 import { NothingHappened } from "hapax";
 import { idempotency, runOf, showErrors } from "hapax/hono";
 import { Hono } from "hono";
+import { bodyLimit } from "hono/body-limit";
+import { every } from "hono/combine";
 import { compress } from "hono/compress";
 import { cors } from "hono/cors";
 import { HTTPException } from "hono/http-exception";
+import { mount } from "hono/mount";
 import { stream, streamSSE } from "hono/streaming";
 import { ONE, Order, foreignError, serve, signal } from "../test-support/http.js";
 
@@ -108,7 +111,7 @@ test("a 404 releases the key only if no route has had the request", async () => 
   for (const [addRoutes, state] of [
     [(app) => app.post("/other", echo), "open"],
     [(app) => app.post("/", notFound), "completed"],
-    [(app) => app.mount("/", () => new Response(null, { status: 404 })), "completed"],
+    [(app) => app.all("/*", mount(() => new Response(null, { status: 404 }))), "completed"],
     [(app) => app.post("/", pass, notFound), "completed"],
     [(app) => app.post("/", pass), "in_doubt"],
     [(app) => app.post("/", pass).all("*", notFound), "in_doubt"],
@@ -117,6 +120,12 @@ test("a 404 releases the key only if no route has had the request", async () => 
     const response = await addRoutes(new Hono().use(idempotency(ONE))).fetch(order.request());
     assert.deepEqual([response.status, await order.state()], [404, state], String(addRoutes));
   }
+});
+
+test("a refusal within `every` does not pass for that of a later check", async () => {
+  const order = new Order();
+  const app = appOf(every(idempotency(ONE), (c) => c.text("declined", 403)), bodyLimit({ maxSize: 1000 }), echo);
+  assert.deepEqual([(await app.fetch(order.request())).status, await order.state()], [403, "completed"]);
 });
 
 test("a key in a path that the middleware is not on is an error", async () => {
