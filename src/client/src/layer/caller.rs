@@ -111,7 +111,8 @@ mod tests {
     fn request(headers: &[(&'static str, &str)]) -> Parts {
         let (mut parts, ()) = Request::new(()).into_parts();
         for (name, value) in headers {
-            parts.headers.append(HeaderName::from_static(name), value.parse().expect("a header value"));
+            let value = value.as_bytes().try_into().expect("a header value");
+            parts.headers.append(HeaderName::from_static(name), value);
         }
         parts
     }

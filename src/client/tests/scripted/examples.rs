@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use std::process::{Output, Stdio};
 use tokio::process::Command;
 
-/// Where cargo puts this crate's examples, beside the directory of this test.
+/// Where cargo puts this crate's examples, beside the directory `build` that holds this test.
 fn built(name: &str) -> PathBuf {
     let test = std::env::current_exe().expect("a process has a path");
-    let profile = test.parent().and_then(std::path::Path::parent).expect("target/profile/deps/test");
-    profile.join("examples").join(name)
+    let build = test.ancestors().find(|dir| dir.ends_with("build")).expect("target/PROFILE/build");
+    build.with_file_name("examples").join(name)
 }
 
 async fn run(name: &str) -> Output {

@@ -2,7 +2,7 @@
 
 use crate::records_support::{Home, ID, Replica, batch, claim, complete, token, unlocked};
 use bytes::Bytes;
-use fjall::{Database, KeyspaceCreateOptions};
+use fjall::{AbstractTree, Database, KeyspaceCreateOptions};
 use hapax_store::disk::SimDisk;
 use hapax_store::records::engine::{RecordEngine, open_engine};
 use hapax_store::records::{EngineKind, MemoryEngine, StoreError};
@@ -101,9 +101,13 @@ fn take_steps_unprotected(dir: &Path, steps: &[Step]) -> Contents {
     expected
 }
 
+/// Before 3.1.14, fjall continued the sequence numbers of all keyspaces but the meta keyspace.
 fn open_unprotected(dir: &Path) -> Database {
     let database = Database::builder(dir).worker_threads_unchecked(0).open().expect("opens");
-    database.supervisor.seqno.fetch_max(1);
+    let highest = database.list_keyspace_names().into_iter().filter_map(|name| {
+        database.keyspace(&name, KeyspaceCreateOptions::default).expect("opens").tree.get_highest_seqno()
+    });
+    database.supervisor.seqno.set(highest.max().map_or(1, |highest| highest + 1));
     database
 }
 
@@ -124,7 +128,7 @@ fn new_database(home: &Home, name: &str) -> PathBuf {
     dir
 }
 
-/// Histories after which fjall by itself deletes a space or gives it another's name. Space 0 stays throughout, and
+/// Histories after which an earlier fjall by itself deletes a space or gives it another's name. Space 0 stays throughout, and
 /// space 1 holds the records.
 fn fatal_histories() -> Vec<Vec<Step>> {
     use Step::{Create, Drop, Fill, Reopen};
