@@ -35,6 +35,7 @@ def compile_typescript(release: Release, source: Path, directory: Path) -> Path:
     (directory / "node_modules").symlink_to(tools.node_modules())
     package = directory / "package"
     release.install_typescript_sdk(package)
+    (package / "node_modules/hono").symlink_to(tools.node_modules() / "hono4")  # The last release knows no later one.
     shutil.copy(source, package / "main.mts")
     options = ("--ignoreConfig", "--strict", "--skipLibCheck", "--module", "nodenext", "--target", "es2022", "--types", "node")
     tools.build(directory / "node_modules/typescript/bin/tsc", *options, "main.mts", cwd=package)
