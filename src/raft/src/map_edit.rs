@@ -13,7 +13,7 @@ use hapax_core::{
     Principal, RESERVED_TENANT, Reason, Refusal, Reply, Request, StateKind, Tenant, Token,
 };
 use hapax_wire::map::{Change, Map, MapError};
-use hapax_wire::version::{VERSION_OF_GAPS, format_of};
+use hapax_wire::version::{Addition, format_of};
 use parking_lot::Mutex;
 use std::io;
 use std::sync::Arc;
@@ -118,7 +118,7 @@ pub async fn edit_by(
     let links = &router.context().links;
     let next_of = |map: &Map| {
         // A recovery opens its gap in the same version. The lost nodes are not waited for: the level keeps them out.
-        let knows_gaps = map.losses().is_some() || links.all_connected_speak(VERSION_OF_GAPS);
+        let knows_gaps = map.losses().is_some() || links.all_connected_speak(Addition::Gaps.version());
         Ok(map.with(&changes(map))?.map(|next| if knows_gaps { next.noting_recoveries(map) } else { next }))
     };
     edit_with(router, &next_of, within).await

@@ -16,10 +16,33 @@ use hapax_core::{ErrorCode, Refusal};
 
 /// The version that this code writes.
 pub const VERSION: u16 = 6;
-/// The first version whose map has losses, and whose operators close gaps.
-pub const VERSION_OF_GAPS: u16 = 6;
 /// The oldest version that this code speaks: that of the last release, for a rolling upgrade.
 pub const VERSION_OLDEST: u16 = 5;
+
+/// What a side that speaks only the oldest version lacks. Nothing else compares a version with a number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Addition {
+    /// The newest command format.
+    Format,
+    /// The map has losses, and operators close gaps.
+    Gaps,
+}
+
+impl Addition {
+    /// The first version that has it.
+    #[must_use]
+    pub const fn version(self) -> u16 {
+        match self {
+            Self::Format | Self::Gaps => 6,
+        }
+    }
+
+    /// Whether a version has it.
+    #[must_use]
+    pub const fn is_in(self, version: u16) -> bool {
+        version >= self.version()
+    }
+}
 
 /// The range of versions that one side supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +90,7 @@ impl Versions {
 /// The newest command format supported by a side that speaks `version`.
 #[must_use]
 pub fn format_of(version: u16) -> u8 {
-    if version < VERSION_OF_GAPS { 4 } else { 5 }
+    if Addition::Format.is_in(version) { 5 } else { 4 }
 }
 
 impl std::fmt::Display for Versions {

@@ -25,7 +25,7 @@ use hapax_raft::founding_record::record::Record;
 use hapax_raft::shard::replica::restore::SeedWriter;
 use hapax_wire::ClusterId;
 use hapax_wire::map::{Map, MapNode, Row, Site, Standing};
-use hapax_wire::version::VERSION_OF_GAPS;
+use hapax_wire::version::Addition;
 use std::sync::Arc;
 
 /// A backup that is to be restored.
@@ -139,7 +139,7 @@ impl Restore<'_> {
             "storage.engine: one node holds at most {FJALL_REPLICAS_MAX} shards with fjall: restore with sled"
         );
         ensure!(
-            config.cluster.protocol_version.is_none_or(|held| held >= VERSION_OF_GAPS),
+            config.cluster.protocol_version.is_none_or(|held| Addition::Gaps.is_in(held)),
             "cluster.protocol_version: a restored cluster has a gap, which earlier versions do not know; remove this setting"
         );
         ensure!(

@@ -4,7 +4,7 @@
 //! nodes must know gaps.
 
 use super::{Map, MapError};
-use crate::version::VERSION_OF_GAPS;
+use crate::version::Addition;
 use hapax_core::META_SHARD;
 use hapax_core::regions::Losses;
 
@@ -17,7 +17,7 @@ impl Map {
 
     /// Replaces them, in this version.
     pub fn set_losses(&mut self, losses: Losses) {
-        self.level = self.level.max(VERSION_OF_GAPS);
+        self.level = self.level.max(Addition::Gaps.version());
         if let Some(meta) = self.rows.last_mut() {
             meta.lineage.losses = Some(Box::new(losses));
         }
@@ -60,7 +60,7 @@ impl Map {
     /// The map for clients that know no gaps, at a level that they read.
     #[must_use]
     pub fn before_gaps(mut self) -> Self {
-        self.level = self.level.min(VERSION_OF_GAPS - 1);
+        self.level = self.level.min(Addition::Gaps.version() - 1);
         if let Some(meta) = self.rows.last_mut() {
             meta.lineage.losses = None;
         }
@@ -140,7 +140,7 @@ mod tests {
         let split = unsplit.with_split(SplitChange::Set(ShardsUpdate::to(4))).unwrap().unwrap();
         for (map, earlier_format) in [(unsplit, 1), (split, 2)] {
             assert_eq!(Map::from_bytes(&map.to_bytes().unwrap()).as_ref(), Ok(&map));
-            assert_eq!(map.level, VERSION_OF_GAPS);
+            assert_eq!(map.level, Addition::Gaps.version());
 
             let earlier = map.before_gaps();
             assert_eq!((earlier.to_bytes().unwrap()[0], earlier.level), (earlier_format, 5));

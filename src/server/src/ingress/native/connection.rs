@@ -20,7 +20,7 @@ use hapax_wire::client::admin::{AdminAsk, AdminRequest};
 use hapax_wire::client::init::{InitAsk, InitReply, InitRequest};
 use hapax_wire::client::{CHANGES, Calls, InspectAsk, ToServer};
 use hapax_wire::map::Change;
-use hapax_wire::version::VERSION_OF_GAPS;
+use hapax_wire::version::Addition;
 use hapax_wire::{Decoder, limits};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -463,7 +463,7 @@ impl<S: Service> Reader<'_, S> {
                 .refuse(id, Refusal::definite(ErrorCode::Overloaded, "too many requests for the map"));
         };
         let changed = change(&self.shared.service);
-        let knows_gaps = self.version >= VERSION_OF_GAPS;
+        let knows_gaps = Addition::Gaps.is_in(self.version);
         let outbox = Arc::clone(&self.outbox);
         hapax_host::task::spawn(async move {
             let changed = changed.await.map(|map| if is_admin { map } else { map.withhold_policies() });
