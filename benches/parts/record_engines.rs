@@ -161,6 +161,8 @@ fn claim(key: u64) -> Command {
         dated: None,
         lacks_id: false,
         gaps: None,
+        flow: None,
+        holder: None,
     };
     command(key, Verb::Claim(claim))
 }

@@ -124,6 +124,8 @@ fn claim(random: u64) -> Result<Claim> {
         dated: None,
         lacks_id: false,
         gaps: None,
+        flow: None,
+        holder: None,
     })
 }
 
@@ -140,6 +142,7 @@ fn reply(kind: Kind, claim: &Claim) -> (Reply, Facts) {
         shadow_of: None,
         previous: None,
         marked: false,
+        flow: None,
     };
     let replayed = Reply::Replayed(Replayed {
         class: OutcomeClass::Success,

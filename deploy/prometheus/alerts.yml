@@ -172,6 +172,33 @@ groups:
           runbook: docs/runbooks/claim-in-doubt.md
           runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}/claim-in-doubt.md{{ end }}"
 
+      - alert: HapaxFlowBlocked
+        expr: sum by (job) (max by (job, shard) (max_over_time(hapax_flows{state="blocked"}[1m]))) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} flows have done a part of their work, and their code cannot finish them"
+          action: "Other payments run. Run `hapax list --all --unfinished` for the causes."
+          runbook: docs/runbooks/flow-unfinished.md
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}/flow-unfinished.md{{ end }}"
+
+      - alert: HapaxFlowWithoutWorker
+        expr: sum by (job) (max by (job, shard) (max_over_time(hapax_flows{state="overdue"}[1m]))) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} flows have done a part of their work, and no worker takes them"
+          action: "Other payments run. Start a worker for the operations in `hapax list --all --unfinished`."
+          runbook: docs/runbooks/flow-unfinished.md
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}/flow-unfinished.md{{ end }}"
+
+      - alert: HapaxFlowOld
+        expr: max by (job) (max_over_time(hapax_flows_oldest_age_seconds[1m])) > 3600
+        labels: {severity: page}
+        annotations:
+          summary: "a flow has been unfinished for {{ $value | humanizeDuration }}"
+          action: "Run `hapax list --all --unfinished`, and mend what its step calls."
+          runbook: docs/runbooks/flow-unfinished.md
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}/flow-unfinished.md{{ end }}"
+
       - alert: HapaxGapOpen
         expr: max by (job) (last_over_time(hapax_gaps_open[1m])) > 0
         labels: {severity: page}

@@ -1193,6 +1193,50 @@ tests:
       - {alertname: HapaxRegionVoterDown, eval_time: 8m, exp_alerts: []}
       - {alertname: HapaxRegionClockSkew, eval_time: 8m, exp_alerts: []}
 
+  - name: flows that are blocked, have no worker or are old page once for all shards
+    interval: 15s
+    input_series:
+      - {series: 'hapax_flows{job="hapax", instance="a", shard="0", state="unfinished"}', values: "9x40"}
+      - {series: 'hapax_flows{job="hapax", instance="a", shard="0", state="blocked"}', values: "0x8 1x12 0x20"}
+      - {series: 'hapax_flows{job="hapax", instance="b", shard="1", state="blocked"}', values: "0x8 1x12 0x20"}
+      - {series: 'hapax_flows{job="hapax", instance="a", shard="0", state="overdue"}', values: "0x8 3x12 0x20"}
+      - {series: 'hapax_flows_oldest_age_seconds{job="hapax", instance="a", shard="0"}', values: "60x8 7200x12 60x20"}
+    external_labels: {runbooks: "https://docs.example.com"}
+    alert_rule_test:
+      - {alertname: HapaxFlowBlocked, eval_time: 1m, exp_alerts: []}
+      - alertname: HapaxFlowBlocked
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax}
+            exp_annotations:
+              summary: "2 flows have done a part of their work, and their code cannot finish them"
+              action: "Other payments run. Run `hapax list --all --unfinished` for the causes."
+              runbook: docs/runbooks/flow-unfinished.md
+              runbook_url: https://docs.example.com/flow-unfinished.md
+      - {alertname: HapaxFlowBlocked, eval_time: 8m, exp_alerts: []}
+      - {alertname: HapaxFlowWithoutWorker, eval_time: 1m, exp_alerts: []}
+      - alertname: HapaxFlowWithoutWorker
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax}
+            exp_annotations:
+              summary: "3 flows have done a part of their work, and no worker takes them"
+              action: "Other payments run. Start a worker for the operations in `hapax list --all --unfinished`."
+              runbook: docs/runbooks/flow-unfinished.md
+              runbook_url: https://docs.example.com/flow-unfinished.md
+      - {alertname: HapaxFlowWithoutWorker, eval_time: 8m, exp_alerts: []}
+      - {alertname: HapaxFlowOld, eval_time: 1m, exp_alerts: []}
+      - alertname: HapaxFlowOld
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax}
+            exp_annotations:
+              summary: "a flow has been unfinished for 2h 0m 0s"
+              action: "Run `hapax list --all --unfinished`, and mend what its step calls."
+              runbook: docs/runbooks/flow-unfinished.md
+              runbook_url: https://docs.example.com/flow-unfinished.md
+      - {alertname: HapaxFlowOld, eval_time: 8m, exp_alerts: []}
+
   - name: a gap pages once for all nodes, until it is closed
     interval: 15s
     input_series:

@@ -81,6 +81,8 @@ impl Hapax {
             resumable: true,
             dated: None,
             is_lasting: false,
+            flow: None,
+            holder: None,
         };
         let answer = self.client.call(Request { not_after, ask: Ask::Claim(ask) }).await;
         Ok(match answer.map_err(|error| failure(&error))?.reply {

@@ -89,6 +89,8 @@ fn claim_under(call: u64, terms: Terms) -> Claim {
         dated: None,
         lacks_id: false,
         gaps: None,
+        flow: None,
+        holder: None,
     }
 }
 

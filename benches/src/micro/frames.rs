@@ -53,6 +53,8 @@ fn claim(n: u64) -> Request {
         resumable: false,
         dated: None,
         is_lasting: false,
+        flow: None,
+        holder: None,
     };
     Request { not_after: None, ask: Ask::Claim(ask) }
 }

@@ -128,6 +128,8 @@ impl Load {
             resumable: true,
             dated: None,
             is_lasting: false,
+            flow: None,
+            holder: None,
         };
         Some((address, Ask::Claim(claim), key.name.bytes().cycle().take(RESULT_BYTES).collect()))
     }

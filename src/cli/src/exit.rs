@@ -115,6 +115,7 @@ impl Exit {
             | Reply::Page(_)
             | Reply::Imported(_)
             | Reply::Exists(_)
+            | Reply::Step(_)
             | Reply::Exported(_) => Self::Ok,
             Reply::Replayed(_) => Self::Replayed,
             Reply::InFlight(_) => Self::InFlight,

@@ -8,6 +8,8 @@ use crate::fingerprint::Print;
 use crate::first_sent;
 use crate::reply::{ClaimReply, Replied};
 use crate::verbs::typed;
+use hapax_core::HolderName;
+use hapax_core::flow::FlowAsk;
 use hapax_core::request::ClaimAsk;
 use hapax_core::{
     Address, Ask, Dated, Fields, Fingerprint, Forms, Label, LogTime, Money, Nonce, Reply, Revision, Trace,
@@ -55,6 +57,8 @@ pub struct ClaimRequest {
     pub(crate) resumable: bool,
     pub(crate) dated: Option<Dated>,
     pub(crate) is_lasting: bool,
+    pub(crate) holder: Option<HolderName>,
+    pub(crate) flow: Option<FlowAsk>,
 }
 
 impl ClaimRequest {
@@ -78,6 +82,8 @@ impl ClaimRequest {
             resumable: false,
             dated: None,
             is_lasting: false,
+            holder: None,
+            flow: None,
         }
     }
 
@@ -191,6 +197,8 @@ impl ClaimRequest {
             resumable: self.resumable,
             dated: self.dated,
             is_lasting: self.is_lasting,
+            holder: self.holder.clone(),
+            flow: self.flow,
         }
     }
 }
@@ -214,6 +222,8 @@ impl From<ClaimAsk> for ClaimRequest {
             resumable,
             dated,
             is_lasting,
+            holder,
+            flow,
         } = ask;
         Self {
             address,
@@ -232,6 +242,8 @@ impl From<ClaimAsk> for ClaimRequest {
             resumable,
             dated,
             is_lasting,
+            holder,
+            flow,
         }
     }
 }

@@ -13,6 +13,7 @@ pub use table::{AccessError, AccessTable, CLIENTS_MAX, ClientTable, TOKENS_MAX, 
 use crate::address::{Address, RESERVED_TENANT};
 use crate::command::ForgetMode;
 use crate::error::{ErrorCode, Refusal};
+use crate::flow::FlowAsk;
 use crate::record::ViewLevel;
 use crate::reply::Reply;
 use crate::request::{Ask, ListAsk};
@@ -383,6 +384,18 @@ impl Grants<'_> {
             |role, address| client.needs(role, &AccessTarget::of(address)).map(|()| Permit::role(role));
         let listers = |state| if state == Some(StateKind::InDoubt) { DOUBT_LISTERS } else { LISTERS };
         match ask {
+            Ask::Claim(ask) if matches!(ask.flow, Some(FlowAsk::Resume(_))) => {
+                client.of_worker(&AccessTarget::of(&ask.address))
+            }
+            // A row has no arguments and no result, so a worker's listing is not audited.
+            Ask::Flows(ask) if ask.only_due => {
+                let permit = client.of_worker(&AccessTarget::of_range(&ask.list))?;
+                Ok(Permit { role: Role::Caller, ..permit })
+            }
+            Ask::Flows(ask) => client.any_of(&AccessTarget::of_range(&ask.list), LISTERS),
+            Ask::Step(ask) => needs(Role::Caller, &ask.address),
+            Ask::ResolveFlow(ask) if ask.step.is_none() => needs(Role::Operator, &ask.resolve.address),
+            Ask::ResolveFlow(ask) => client.any_of(&AccessTarget::of(&ask.resolve.address), RESOLVERS),
             Ask::Claim(ask) => needs(Role::Caller, &ask.address),
             Ask::Renew(ask) => needs(Role::Caller, &ask.address),
             Ask::Complete(ask) => needs(Role::Caller, &ask.address),
@@ -430,6 +443,12 @@ impl Client {
 
     fn needs(&self, role: Role, target: &AccessTarget<'_>) -> Result<(), Refusal> {
         if self.has(role, target) { Ok(()) } else { Err(uncovered(role, self.scopes_of(role), target)) }
+    }
+
+    /// A worker is a caller. As a reader too, it gets the flows of other clients.
+    fn of_worker(&self, target: &AccessTarget<'_>) -> Result<Permit, Refusal> {
+        self.needs(Role::Caller, target)?;
+        self.any_of(target, &[(Role::Caller, ReadRights::CALLER), (Role::Reader, ReadRights::READER)])
     }
 
     /// The combined rights of those `roles` that cover the target. A refusal names the first of them that the client has

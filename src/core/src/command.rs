@@ -7,6 +7,7 @@ use crate::address::Address;
 use crate::bytes::Blob;
 use crate::dated::Dated;
 use crate::fingerprint::{Fields, Fingerprint};
+use crate::flow::{FlowClaim, FlowVerdict, Step};
 use crate::money::Money;
 use crate::nonce::Nonce;
 use crate::outcome::Outcome;
@@ -17,7 +18,7 @@ use crate::regions::{KnownGaps, RegionVerb};
 use crate::revision::Revision;
 use crate::seen_doubt::IfUnchanged;
 use crate::split::SplitVerb;
-use crate::text::{Label, Principal, Reason, Trace};
+use crate::text::{HolderName, Label, Principal, Reason, Trace};
 use crate::time::LogTime;
 use crate::token::Token;
 use crate::{fields_except, tagged};
@@ -33,7 +34,7 @@ use bincode::{Decode, Encode};
 /// | 2 | a released key takes a corrected request; a late retry renews the memory; omitted results; a release that says "unknown"; corrections of a resolution |
 /// | 3 | the [exact form](crate::forms) of a request decides; a released key takes a corrected request also after a mark; a record keeps the reason of a release, and [notes](crate::protect) that its value was protected; [revisions](crate::revision); imports; the mark within a claim, and giving it up; [routes](crate::regions) |
 /// | 4 | a dated claim is remembered until it is too old, and is too old once an earlier policy may have forgotten it; a holder may complete after a verdict has released its claim; an erased doubt stays listed; under a route, no outcome and no run of a conflict is dropped unseen; the steps of a [split](crate::split) |
-/// | 5 | a claim that says nothing about the mark lapses into doubt; the digests of a request's types decide; a new key that [lacks its id](crate::missing_id) is refused; a claim may be [dated](crate::Dated) otherwise than by `first_sent`; every [loss of records](crate::regions::losses) is a gap, which stops undated claims until it is closed; an import replaces a gap's doubt |
+/// | 5 | a claim that says nothing about the mark lapses into doubt; the digests of a request's types decide; a new key that [lacks its id](crate::missing_id) is refused; a claim may be [dated](crate::Dated) otherwise than by `first_sent`; every [loss of records](crate::regions::losses) is a gap, which stops undated claims until it is closed; an import replaces a gap's doubt; [flows](crate::flow); a record names its holder |
 ///
 /// Replicas of different versions must derive the same record from the same entry, byte for byte. A changed rule
 /// therefore applies only from its own format on, older commands keep their old behaviour for ever, and a leader
@@ -106,13 +107,19 @@ pub enum Verb {
     ResolveSeen(Box<IfUnchanged<Resolve>>),
     /// The leader's note that a second run was stopped.
     Protect(Protect),
+    /// End a step of a flow, and go on.
+    Step(Box<Step>),
+    /// Decide a step of a flow, or the whole of it.
+    ResolveFlow(Box<FlowVerdict<Resolve>>),
 }
 tagged!(Verb {
     1 => Claim(Claim), 2 => Renew(Renew), 3 => Complete(Complete), 4 => Release(Release),
     5 => Resolve(Resolve), 6 => Forget(Forget), 7 => ReleaseUnknown(Release), 9 => Import(Box<Import>),
     11 => GiveUp(Nonce), 12 => Region(RegionVerb), 15 => Split(Box<SplitVerb>),
-    16 => ResolveSeen(Box<IfUnchanged<Resolve>>),
+    16 => ResolveSeen(Box<IfUnchanged<Resolve>>), 22 => Step(Box<Step>), 23 => ResolveFlow(Box<FlowVerdict<Resolve>>),
 } written_as { 2 => Protect } extended {
+    21 => Claim(Claim).flow + holder + gaps + lacks_id + dated + forgotten_at + on_gap + mark + revision,
+    20 => Claim(Claim).holder + gaps + lacks_id + dated + forgotten_at + on_gap + mark + revision,
     19 => Claim(Claim).gaps + lacks_id + dated + forgotten_at + on_gap + mark + revision,
     18 => Claim(Claim).lacks_id + dated + forgotten_at + on_gap + mark + revision,
     17 => Claim(Claim).dated + forgotten_at + on_gap + mark + revision,
@@ -129,7 +136,8 @@ impl Verb {
             Self::Renew(_) => "renew",
             Self::Complete(_) => "complete",
             Self::Release(_) | Self::ReleaseUnknown(_) | Self::GiveUp(_) => "release",
-            Self::Resolve(_) | Self::ResolveSeen(_) => "resolve",
+            Self::Resolve(_) | Self::ResolveSeen(_) | Self::ResolveFlow(_) => "resolve",
+            Self::Step(step) => step.call.name(),
             Self::Forget(_) => "forget",
             Self::Import(_) => "import",
             Self::Region(_) => "region",
@@ -142,6 +150,10 @@ impl Verb {
     #[must_use]
     pub fn format(&self) -> u8 {
         match self {
+            Self::Claim(Claim { flow: Some(_), .. } | Claim { holder: Some(_), .. })
+            | Self::Step(_)
+            | Self::ResolveFlow(_) => crate::flow::FORMAT,
+            Self::Import(import) if import.record.needs_format_5() => crate::flow::FORMAT,
             Self::Claim(Claim { dated: Some(_), .. } | Claim { lacks_id: true, .. }) => 5,
             Self::Claim(Claim { gaps: Some(_), .. }) => crate::regions::losses::FORMAT,
             Self::Claim(Claim { revision: Some(_), .. } | Claim { mark: true, .. }) => 3,
@@ -201,10 +213,14 @@ pub struct Claim {
     pub lacks_id: bool,
     /// What the leader knows of the gaps over its address, if there may be any.
     pub gaps: Option<Box<KnownGaps>>,
+    /// The caller's host and process.
+    pub holder: Option<HolderName>,
+    /// The flow that it asks for, if any.
+    pub flow: Option<FlowClaim>,
 }
 fields_except!(Claim {
     fingerprint, fields, nonce, lease_ms, first_sent, label, trace, value, name_fields, terms,
-} revision, mark, on_gap, forgotten_at, dated, lacks_id, gaps);
+} revision, mark, on_gap, forgotten_at, dated, lacks_id, gaps, holder, flow);
 
 /// A renewal.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -1,6 +1,7 @@
 //! What an answer means for metrics, beyond its reply: derived from the record found, the command and the reply.
 
 use crate::command::{Command, Verb};
+use crate::flow::Next;
 use crate::outcome::OutcomeClass;
 use crate::prevented::{Event, event};
 use crate::record::{OpenCause, Record, State};
@@ -91,21 +92,33 @@ impl How {
     }
 }
 
+impl From<OutcomeClass> for How {
+    fn from(class: OutcomeClass) -> Self {
+        match class {
+            OutcomeClass::Success => Self::Success,
+            OutcomeClass::Rejected => Self::Rejected,
+            OutcomeClass::Error => Self::Error,
+        }
+    }
+}
+
 /// How a command ended a claim of this record, which has expiry applied. A repeated command ends nothing.
 fn how(record: Option<&Record>, command: &Command, reply: &Reply) -> Option<How> {
     let state = record.map(|record| &record.state);
     let has_lapsed = matches!(state, Some(State::Open(open)) if open.cause == OpenCause::Lapsed);
-    let is_unended = has_lapsed || matches!(state, Some(State::Claimed(_)));
+    let is_running = matches!(state, Some(State::Claimed(_)));
+    let is_unended = has_lapsed || is_running;
     match (&command.verb, reply) {
         (Verb::Claim(_), Reply::Granted(granted)) if has_lapsed && granted.token != Token::NONE => {
             Some(How::TakenOver)
         }
-        (Verb::Complete(_), Reply::Completed(completed)) if completed.late => Some(How::Late),
-        (Verb::Complete(complete), Reply::Completed(_)) => Some(match complete.outcome.class {
-            OutcomeClass::Success => How::Success,
-            OutcomeClass::Rejected => How::Rejected,
-            OutcomeClass::Error => How::Error,
-        }),
+        (Verb::Complete(_) | Verb::Step(_), Reply::Completed(completed)) if completed.late => Some(How::Late),
+        (Verb::Complete(complete), Reply::Completed(_)) => Some(complete.outcome.class.into()),
+        (Verb::Step(step), Reply::Completed(_)) if let Next::Complete(finish) = &step.call.next => {
+            Some(finish.outcome.class.into())
+        }
+        (Verb::Step(_), Reply::InFlight(_) | Reply::Released) if is_running => Some(How::Released),
+        (Verb::Step(_), Reply::InDoubt(_)) if is_running => Some(How::Unknown),
         (Verb::Complete(_), Reply::Fenced) => Some(How::Fenced),
         (Verb::Complete(_), Reply::Conflict) => Some(How::Conflict),
         (Verb::Release(_) | Verb::GiveUp(_), Reply::Released)

@@ -86,4 +86,6 @@ rules! {
     every_loss_is_a_gap: 5,
     /// Only the leader judges a route's horizon, since log time may be ahead of the wall clocks.
     leader_judges_horizon: 5,
+    /// A record may have a [flow](crate::flow), and names its holder.
+    has_flows: 5,
 }

@@ -3,6 +3,7 @@
 //! Each holds for any record found, in every command format.
 
 use crate::command::{Claim, ForgetMode, Verb};
+use crate::flow::{Entry, EntryState, StepKind};
 use crate::policy::Mode;
 use crate::record::{Record, State};
 use crate::reply::{Granted, Reply};
@@ -21,7 +22,9 @@ pub(crate) fn check(verb: &Verb, input: &VerbInput<'_>, Transition { reply, chan
             debug_assert!(is_reset, "only a reset allows a second run");
         }
         Change::Put(after) => {
-            debug_assert!(!is_refusal(reply), "{reply:?} has no effect");
+            let stops_flow = after.flow.is_some() && matches!(reply, Reply::InFlight(_) | Reply::InDoubt(_));
+            debug_assert!(!is_refusal(reply) || stops_flow, "{reply:?} has no effect");
+            check_flow(verb, input.found, after);
             match input.found.filter(|before| before.token == after.token) {
                 Some(before) => check_same_attempt(verb, before, after),
                 None => check_new_token(verb, input, after),
@@ -73,7 +76,13 @@ fn check_reply(verb: &Verb, reply: &Reply, input: &VerbInput<'_>) {
             let is_stored = matches!(state, Some(State::Completed(kept)) if kept.outcome.result == it.result);
             debug_assert!(is_stored, "a replay is the stored result");
         }
-        (_, Reply::InFlight(_)) => debug_assert!(is_running, "a key in flight has a holder"),
+        (_, Reply::InFlight(_)) => {
+            let is_flow = input.found.is_some_and(|record| record.flow.is_some());
+            debug_assert!(is_running || is_flow, "a key in flight has a holder, or is an unfinished flow");
+        }
+        (Verb::Step(step), Reply::Step(_)) => {
+            debug_assert!(is_running && token == Some(step.call.token), "F1: only the holder reaches a step");
+        }
         (Verb::Renew(renew), Reply::Renewed(_)) => {
             debug_assert!(is_running && token == Some(renew.token), "only the holder renews");
         }
@@ -86,6 +95,27 @@ fn check_reply(verb: &Verb, reply: &Reply, input: &VerbInput<'_>) {
         }
         _ => {}
     }
+}
+
+/// What any change keeps of a flow.
+fn check_flow(verb: &Verb, before: Option<&Record>, after: &Record) {
+    let has_ended = matches!(after.state, State::Completed(_) | State::Spent(_));
+    debug_assert!(!has_ended || !after.needs_format_5(), "arguments, steps and holder go when a record ends");
+    debug_assert!(after.flow.as_ref().is_none_or(|flow| flow.is_valid()), "only the last step is open");
+
+    let Some(old) = before.filter(|it| it.has_steps() && !has_ended).and_then(Record::unfinished) else {
+        return;
+    };
+    let steps = after.flow.as_ref().map_or(&[][..], |flow| &flow.steps);
+    let is_kept = |(at, entry): (usize, &Entry)| {
+        let is_last = at + 1 == old.steps.len();
+        steps.get(at) == Some(entry) || (is_last && !matches!(entry.state, EntryState::Ended(_)))
+    };
+    let is_dropped = steps.is_empty() && old.steps.iter().all(|it| it.kind == StepKind::Read || it.is_void());
+    debug_assert!(
+        old.steps.iter().enumerate().all(is_kept) || is_dropped || matches!(verb, Verb::Import(_)),
+        "a step that has ended never changes"
+    );
 }
 
 /// A change within one attempt.

@@ -7,7 +7,8 @@
 //! Reading order: [`address`] (identifies a record), [`record`] (stored state), [`command`] (changes to it), [`reply`]
 //! (answers), [`policy`] (parameters); then [`mod@transition`] (applies one command), [`shard_state`] (applies one
 //! entry), [`read`] (answers without an entry); beside them [`access`], [`mod@prepare_request`], [`quota`],
-//! [`prevented`], [`facts`] and [`protect`] (the leader's work before and after). [`revision`] orders the changes to an
+//! [`prevented`], [`facts`] and [`protect`] (the leader's work before and after). [`flow`] has the journal of work with several
+//! effects, [`revision`] orders the changes to an
 //! entity, and [`portable`] carries records into and out of a cluster. [`regions`] has what a route adds to all this,
 //! and [`split`] how a shard gives half of its addresses away.
 
@@ -22,8 +23,10 @@ pub mod digest;
 pub mod error;
 pub mod facts;
 pub mod fingerprint;
+pub mod flow;
 pub mod formats;
 pub mod forms;
+mod holder;
 mod invariants;
 pub mod limits;
 pub mod missing_id;
@@ -32,6 +35,7 @@ pub mod nonce;
 pub mod outcome;
 pub mod policy;
 pub mod portable;
+mod prepare_flow;
 pub mod prepare_request;
 pub mod prevented;
 pub mod protect;
@@ -67,6 +71,7 @@ pub use digest::content_digest;
 pub use error::{ErrorCode, Invalid, LeaderHint, Refusal};
 pub use fingerprint::{FieldDigest, Fields, Fingerprint};
 pub use forms::Forms;
+pub use holder::Holder;
 pub use money::Money;
 pub use nonce::Nonce;
 pub use outcome::{Metadata, Omitted, Outcome, OutcomeClass, Payload};
@@ -82,7 +87,7 @@ pub use request::{Ask, Request};
 pub use retention::Retention;
 pub use revision::{Revision, Revisions};
 pub use shard_state::{ApplyError, Records, ShardState, Step, apply_batch, apply_batch_with, apply_entry};
-pub use text::{Label, Principal, Reason, Trace};
+pub use text::{HolderName, Label, Principal, Reason, StepName, Trace};
 pub use time::{LogTime, WallTime};
 pub use time_conversion::{Ahead, ClockLag};
 pub use token::Token;

@@ -14,6 +14,12 @@ pub const RESULT_BYTES: usize = 256 * 1024;
 pub const METADATA_BYTES: usize = 8 * 1024;
 /// A recovery point kept by a holder.
 pub const CHECKPOINT_BYTES: usize = 4 * 1024;
+/// Steps of a flow. Their results and the flow's arguments together have the limit of one result.
+pub const STEPS: usize = 64;
+/// The name of a step.
+pub const STEP_NAME_BYTES: usize = 64;
+/// A holder's host and process.
+pub const HOLDER_BYTES: usize = 128;
 /// Named fields with a digest of their own.
 pub const FIELDS: usize = 16;
 /// The name of such a field.

@@ -7,6 +7,7 @@ use crate::address::Address;
 use crate::bytes::Blob;
 use crate::error::{Invalid, Refusal};
 use crate::fingerprint::{Fields, Fingerprint};
+use crate::flow::{Flow, Form, Turn};
 use crate::forms::Forms;
 use crate::limits;
 use crate::money::Money;
@@ -61,9 +62,12 @@ pub enum PortableState {
     InDoubt(PortableDoubt),
     /// No caller holds it, but the next one needs its numbers, its checkpoint or its mark.
     Open(PortableOpen),
+    /// A flow that has not ended. It may go further after the export, so an import puts it in doubt as a whole.
+    Flow(PortableFlow),
 }
 tagged!(PortableState {
     1 => Completed(PortableCompleted), 2 => Spent(PortableSpent), 3 => InDoubt(PortableDoubt), 4 => Open(PortableOpen),
+    5 => Flow(PortableFlow),
 });
 
 /// An operation that ran, with its result.
@@ -114,6 +118,15 @@ pub struct PortableOpen {
     pub checkpoint: Blob,
 }
 
+/// A flow that has not ended.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct PortableFlow {
+    /// Since when it is in its state.
+    pub since: LogTime,
+    /// Its journal.
+    pub flow: Box<Flow>,
+}
+
 /// One page of one shard's export, in canonical order.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ExportPage {
@@ -130,7 +143,7 @@ impl PortableState {
         match self {
             Self::Completed(_) => StateKind::Completed,
             Self::Spent(_) => StateKind::Spent,
-            Self::InDoubt(_) => StateKind::InDoubt,
+            Self::InDoubt(_) | Self::Flow(_) => StateKind::InDoubt,
             Self::Open(_) => StateKind::Open,
         }
     }
@@ -140,7 +153,9 @@ impl PortableState {
     pub fn since(&self) -> LogTime {
         match self {
             Self::Completed(PortableCompleted { at, .. }) | Self::Spent(PortableSpent { at, .. }) => *at,
-            Self::InDoubt(PortableDoubt { since, .. }) | Self::Open(PortableOpen { since, .. }) => *since,
+            Self::InDoubt(PortableDoubt { since, .. })
+            | Self::Open(PortableOpen { since, .. })
+            | Self::Flow(PortableFlow { since, .. }) => *since,
         }
     }
 
@@ -148,7 +163,7 @@ impl PortableState {
         match self {
             Self::Completed(completed) => Some(completed.outcome.class),
             Self::Spent(spent) => spent.class,
-            Self::InDoubt(_) | Self::Open(_) => None,
+            Self::InDoubt(_) | Self::Open(_) | Self::Flow(_) => None,
         }
     }
 }
@@ -191,6 +206,20 @@ impl Record {
     }
 
     fn portable_state(&self) -> Option<PortableState> {
+        let travels = |flow: &&Flow| match self.state {
+            State::InDoubt(_) => flow.form == Form::Steps,
+            State::Open(_) => flow.has_begun(),
+            State::Claimed(_) | State::Completed(_) | State::Spent(_) => true,
+        };
+        if let Some(flow) = self.flow.as_deref().filter(travels) {
+            let mut flow = Box::new(Flow { is_step_in_doubt: false, ..flow.clone() });
+            flow.resumed.iter_mut().for_each(|resumed| resumed.position = Token::NONE);
+            if let Some(open) = flow.open_step_mut() {
+                (open.turn, open.is_repeated) = (Turn::NotReached, true);
+            }
+            return Some(PortableState::Flow(PortableFlow { since: self.state.since(), flow }));
+        }
+
         let doubt = |since, checkpoint: &Blob| {
             Some(PortableState::InDoubt(PortableDoubt { since, checkpoint: checkpoint.clone() }))
         };
@@ -254,6 +283,7 @@ impl Portable {
             PortableState::Completed(completed) => completed.outcome.size_bytes(),
             PortableState::InDoubt(PortableDoubt { checkpoint, .. })
             | PortableState::Open(PortableOpen { checkpoint, .. }) => checkpoint.len(),
+            PortableState::Flow(it) => it.flow.size_bytes(),
             PortableState::Spent(_) => 0,
         }
     }
@@ -298,6 +328,8 @@ impl Portable {
             state,
             routed: None,
             too_old_at: None,
+            flow: if let PortableState::Flow(it) = &self.state { Some(it.flow.clone()) } else { None },
+            holder: None,
         };
         record.history = self.revisions.map(|revisions| Box::new(self.history(revisions, &record)));
         Ok(record)
@@ -334,6 +366,9 @@ impl Portable {
             {
                 Err(Refusal::too_large("checkpoint", limits::CHECKPOINT_BYTES as u64))
             }
+            PortableState::Flow(it) if !it.flow.is_valid() || it.flow.is_step_in_doubt => {
+                invalid("flow", "is not the journal of an export")
+            }
             _ => Ok(()),
         }
     }
@@ -368,6 +403,16 @@ impl Portable {
             }
             PortableState::Spent(it) => spent(end(it.forgotten_at, usual_expiry)),
             PortableState::InDoubt(it) => doubt(it.checkpoint.clone()),
+            // Its row or its provider knows of any later run.
+            PortableState::Flow(it) if it.flow.form == Form::OneStep && self.revisions.is_none() => {
+                State::Open(Open {
+                    cause: OpenCause::Lapsed,
+                    since: at,
+                    checkpoint: Blob::default(),
+                    marked: false,
+                })
+            }
+            PortableState::Flow(_) => doubt(Blob::default()),
             PortableState::Open(it) => {
                 terms.abandoned_ms = it.until.left_at(at);
                 let (cause, checkpoint) = (OpenCause::Released, it.checkpoint.clone());

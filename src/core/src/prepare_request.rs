@@ -9,6 +9,7 @@ use crate::command::{Claim, Command, Complete, Correction, Forget, Import, Relea
 use crate::command::{Verb, Verdict, VerdictComplete};
 use crate::error::{Invalid, Refusal};
 use crate::fingerprint::Fingerprint;
+use crate::flow::FlowsAsk;
 use crate::formats::FormatRules;
 use crate::limits;
 use crate::missing_id::lacks_id;
@@ -16,6 +17,7 @@ use crate::outcome::{Outcome, OutcomeClass};
 use crate::policy::{
     DURATION_MAX_MS, FingerprintRule, FirstSentRule, Mode, OnLapse, Policies, Policy, Terms,
 };
+use crate::prepare_flow;
 use crate::quota::QuotaLimits;
 use crate::reply::Reply;
 use crate::request::{Ask, ClaimAsk, CompleteAsk, CorrectAsk, ExportAsk, ListAsk, RenewAsk};
@@ -57,6 +59,8 @@ pub enum Prepared {
     List(ListAsk),
     /// The same for an export.
     Export(ExportAsk),
+    /// The same for unfinished flows; with a client, only for those that it has begun.
+    Flows(FlowsAsk, Option<Principal>),
     /// Already answered: the shadow of a refusal that needs no record.
     Answer(Reply),
 }
@@ -78,6 +82,17 @@ pub fn prepare_request(
     request.ask.check_format(format)?;
     let policy = |address: &Address| policies.find(address.tenant(), address.operation());
     let verb = match &request.ask {
+        Ask::Claim(ask) if let Some(flow) = ask.flow => {
+            Verb::Claim(prepare_flow::claim(ask, flow, reads, (policy(&ask.address), format))?)
+        }
+        Ask::Step(ask) => Verb::Step(Box::new(prepare_flow::step(&ask.call, policy(&ask.address))?)),
+        Ask::ResolveFlow(ask) => {
+            Verb::ResolveFlow(Box::new(prepare_flow::verdict(ask, policy(&ask.resolve.address))?))
+        }
+        Ask::Flows(ask) => {
+            let owner = (ask.only_due && reads != ReadRights::READER).then(|| principal.clone());
+            return Ok(Prepared::Flows(FlowsAsk { list: list(&ask.list)?, ..*ask }, owner));
+        }
         Ask::Claim(ask) if ask.mark && request.not_after.is_none() => {
             return Err(Invalid::new("not_after", "missing: a claim with the mark needs it").into());
         }
@@ -139,7 +154,7 @@ pub fn prepare_request(
     Ok(Prepared::Command { command, wait_ms, quota })
 }
 
-fn check_first_sent(ask: &ClaimAsk, policy: &Policy) -> Result<(), Invalid> {
+pub(crate) fn check_first_sent(ask: &ClaimAsk, policy: &Policy) -> Result<(), Invalid> {
     if ask.first_sent.is_none() && policy.first_sent == FirstSentRule::Required && policy.mode != Mode::Off {
         return Err(Invalid::new(
             "first_sent",
@@ -150,7 +165,7 @@ fn check_first_sent(ask: &ClaimAsk, policy: &Policy) -> Result<(), Invalid> {
 }
 
 /// The fingerprint to compare, if it satisfies the policy. (Under `off` nothing is compared.)
-fn fingerprint_of(ask: &ClaimAsk, policy: &Policy) -> Result<Fingerprint, Invalid> {
+pub(crate) fn fingerprint_of(ask: &ClaimAsk, policy: &Policy) -> Result<Fingerprint, Invalid> {
     match (ask.fingerprint, policy.fingerprint) {
         (Some(fingerprint), _) => Ok(fingerprint),
         (None, FingerprintRule::Optional) => Ok(Fingerprint::EMPTY),
@@ -161,7 +176,7 @@ fn fingerprint_of(ask: &ClaimAsk, policy: &Policy) -> Result<Fingerprint, Invali
     }
 }
 
-fn claim(ask: &ClaimAsk, fingerprint: Fingerprint, policy: &Policy, format: u8) -> Claim {
+pub(crate) fn claim(ask: &ClaimAsk, fingerprint: Fingerprint, policy: &Policy, format: u8) -> Claim {
     // A record from before the key was lasting has ended with the policy's memory.
     let usual_end = |sent: LogTime| sent.after(policy.retention_success_ms).after(policy.memory_ms);
     Claim {
@@ -182,6 +197,8 @@ fn claim(ask: &ClaimAsk, fingerprint: Fingerprint, policy: &Policy, format: u8) 
         dated: ask.dated,
         lacks_id: FormatRules::of(format).refuses_missing_ids() && lacks_id(ask.address.key()),
         gaps: None,
+        holder: ask.holder.clone(),
+        flow: None,
     }
 }
 
@@ -229,7 +246,7 @@ fn complete(ask: &CompleteAsk, policy: &Policy) -> Result<Complete, Refusal> {
     })
 }
 
-fn resolve(ask: &ResolveAsk, policy: &Policy) -> Result<Resolve, Refusal> {
+pub(crate) fn resolve(ask: &ResolveAsk, policy: &Policy) -> Result<Resolve, Refusal> {
     let verdict = match &ask.outcome {
         None => Verdict::Release,
         Some(outcome) => Verdict::Complete(decided(outcome, ask.retention_ms, policy)?),
@@ -273,7 +290,7 @@ fn list(ask: &ListAsk) -> Result<ListAsk, Refusal> {
     Ok(ListAsk { limit: ask.limit.clamp(1, limits::LIST_ROWS), ..ask.clone() })
 }
 
-fn check_outcome(outcome: &Outcome, policy: &Policy) -> Result<(), Refusal> {
+pub(crate) fn check_outcome(outcome: &Outcome, policy: &Policy) -> Result<(), Refusal> {
     if outcome.result.size_bytes() as u64 > policy.max_result_bytes {
         return Err(Refusal::too_large("result", policy.max_result_bytes));
     }

@@ -81,6 +81,10 @@ pub fn event(found: Option<&Record>, command: &Command, reply: &Reply, now: LogT
     let settled = found.and_then(|record| record.settle(now));
     let record = settled.as_deref();
     match &command.verb {
+        // A worker is no second caller, and repeats its claim to compare the request.
+        Verb::Claim(claim) if claim.is_of_worker() => {
+            claim_event(reply, None).filter(|event| matches!(event, Event::Takeover { .. }))
+        }
         Verb::Claim(claim) => {
             // Another revision only waits for its turn: it is no second run.
             let is_retry = |record: &&Record| {
@@ -106,6 +110,8 @@ pub fn event(found: Option<&Record>, command: &Command, reply: &Reply, now: LogT
         | Verb::ReleaseUnknown(_)
         | Verb::Resolve(_)
         | Verb::ResolveSeen(_)
+        | Verb::ResolveFlow(_)
+        | Verb::Step(_)
         | Verb::Forget(_) => matches!(reply, Reply::Fenced).then_some(Event::Fenced),
     }
 }

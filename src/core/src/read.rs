@@ -43,7 +43,8 @@ pub fn read_verb(found: Option<&Record>, command: &Command, at: ReadAt) -> Optio
     known_format(command).ok()?;
     // Its caller needs a log time after which no copy of its claim can be granted, and only an entry fixes one.
     // A command about routes depends on the table at its own position.
-    if matches!(command.verb, Verb::GiveUp(_) | Verb::Region(_)) {
+    // So does one about a flow, whose journal a loss may have cut short.
+    if matches!(command.verb, Verb::GiveUp(_) | Verb::Region(_) | Verb::Step(_) | Verb::ResolveFlow(_)) {
         return None;
     }
     if found.is_some_and(|record| crate::regions::apply::may_change_ancestry(record, &command.verb)) {

@@ -7,17 +7,21 @@ pub mod ancestry;
 mod bytes;
 mod conflict;
 mod expiry;
+mod flow;
 mod history;
 mod show;
 
 pub use ancestry::Ancestry;
 pub use expiry::Settled;
+pub use flow::Standstill;
 pub use history::{History, Success};
 pub use show::ViewLevel;
 
 use crate::bytes::Blob;
 use crate::fingerprint::{Fields, Fingerprint};
+use crate::flow::Flow;
 use crate::forms::{Exact, Forms};
+use crate::holder::Holder;
 use crate::money::Money;
 use crate::nonce::Nonce;
 use crate::outcome::{Outcome, OutcomeClass};
@@ -74,6 +78,10 @@ pub struct Record {
     /// When its claims are too old, if they say when they were first sent. Once it has ended, it is remembered until then.
     /// Left out if it lasts that long anyway.
     pub too_old_at: Option<LogTime>,
+    /// The journal of its steps, until it ends.
+    pub flow: Option<Box<Flow>>,
+    /// Who got the last grant, if its claim has said so; until it ends.
+    pub holder: Option<Box<Holder>>,
     /// The state.
     pub state: State,
 }

@@ -7,7 +7,7 @@
 //! Reading order: [`route`] (what an operator configures), [`table`] (what a shard knows of it), [`ancestry`] (what a record
 //! keeps), `apply` (one command under a route), `gap` (claims that may have run elsewhere, or before a loss),
 //! `key_time` (what dates them), [`losses`] (what operators have closed), `early` (outcomes of such
-//! claims), `forget`, `feed` and `merge` (records for and from the other region), `order` (revisions on both sides of a gap),
+//! claims), `flows` (journals that may be cut short), `forget`, `feed` and `merge` (records for and from the other region), `order` (revisions on both sides of a gap),
 //! `branch` (changes on a copy of the disks), `conflict` (runs that a merge did not keep). [`votes`] has the rules by which a home is chosen,
 //! and [`orders`] what operators ask.
 
@@ -16,6 +16,7 @@ mod branch;
 mod conflict;
 mod early;
 mod feed;
+mod flows;
 mod forget;
 pub(crate) mod gap;
 mod key_time;

@@ -2,6 +2,7 @@
 
 use crate::bytes::Blob;
 use crate::error::Refusal;
+use crate::flow::{FlowGrant, StepReply, Stopped};
 use crate::outcome::{Metadata, Outcome, OutcomeClass, Payload, encode_parts};
 use crate::portable::ExportPage;
 use crate::text::Trace;
@@ -128,6 +129,8 @@ pub enum Reply {
     Exists(Exists),
     /// export: one page of one shard.
     Exported(ExportPage),
+    /// step: what to do about the step that the holder has reached.
+    Step(Box<StepReply>),
 }
 tagged!(Reply {
     1 => Granted(Granted), 2 => InFlight(InFlight), 3 => Mismatch(Mismatch), 4 => Ended(Ended),
@@ -136,24 +139,26 @@ tagged!(Reply {
     13 => Released, 14 => Resolved, 15 => NotInDoubt, 16 => Fenced, 17 => Ignored, 18 => Forgotten,
     19 => Changed, 20 => State(Box<View>), 21 => Page(Page), 22 => Error(Refusal),
     27 => Superseded(Superseded), 28 => RevisionConflict(RevisionConflict), 29 => Imported(StateKind),
-    30 => Exists(Exists), 31 => Exported(ExportPage),
+    30 => Exists(Exists), 31 => Exported(ExportPage), 33 => Step(Box<StepReply>),
 } extended {
+    34 => Granted(Granted).flow + marked + previous, 35 => InFlight(InFlight).flow + revision,
+    36 => InDoubt(InDoubtReply).flow + revision,
     32 => Granted(Granted).marked + previous,
     23 => Granted(Granted).previous, 24 => InFlight(InFlight).revision, 25 => Mismatch(Mismatch).revision,
     26 => InDoubt(InDoubtReply).revision,
 });
 
 /// The tags of [`Reply::Granted`] above.
-const GRANTED_TAGS: [u8; 3] = [1, 23, 32];
+const GRANTED_TAGS: [u8; 4] = [1, 23, 32, 34];
 
 impl Reply {
     /// Each [name](Self::name) with the verbs that can get that reply, except `error`, which all can get.
-    pub const NAMES: [(&str, &[&str]); 26] = [
+    pub const NAMES: [(&str, &[&str]); 27] = [
         ("granted", &["claim"]),
-        ("in_flight", &["claim"]),
+        ("in_flight", &["claim", "step", "complete", "release"]),
         ("mismatch", &["claim"]),
         ("ended", &["claim"]),
-        ("in_doubt", &["claim"]),
+        ("in_doubt", &["claim", "step", "complete", "release"]),
         ("replayed", &["claim"]),
         ("spent", &["claim"]),
         ("too_old", &["claim", "import"]),
@@ -166,7 +171,7 @@ impl Reply {
         ("released", &["release"]),
         ("resolved", &["resolve"]),
         ("not_in_doubt", &["resolve"]),
-        ("fenced", &["renew", "complete", "release"]),
+        ("fenced", &["renew", "step", "complete", "release"]),
         ("ignored", &["renew", "complete", "release"]),
         ("forgotten", &["forget"]),
         ("changed", &["forget", "resolve"]),
@@ -175,6 +180,7 @@ impl Reply {
         ("imported", &["import"]),
         ("exists", &["import"]),
         ("exported", &["export"]),
+        ("step", &["step"]),
     ];
 
     /// The names of the replies to a verb, except `error`.
@@ -213,6 +219,7 @@ impl Reply {
             Self::Imported(_) => "imported",
             Self::Exists(_) => "exists",
             Self::Exported(_) => "exported",
+            Self::Step(_) => "step",
         }
     }
 }
@@ -242,10 +249,12 @@ pub struct Granted {
     pub previous: Option<u64>,
     /// Whether the no-return mark of this attempt is stored.
     pub marked: bool,
+    /// For the claim of a flow: what its holder must know of that.
+    pub flow: Option<Box<FlowGrant>>,
 }
 fields_except!(Granted {
     token, attempt, lease_ms, lease_left_ms, checkpoint, takeover, prior_mark, recovered, shadow_of by decode_shadow_of,
-} previous, marked);
+} previous, marked, flow);
 
 /// Decodes the reply of a shadow. A grant is rejected by its tag before it is decoded: otherwise, endlessly nested
 /// replies could exhaust the decoder's stack.
@@ -270,8 +279,10 @@ pub struct InFlight {
     pub retry_after_ms: u64,
     /// The revision that is running, which may be another than the caller's.
     pub revision: Option<u64>,
+    /// For a call of a flow: why that is unfinished, although nobody holds it.
+    pub flow: Option<Box<Stopped>>,
 }
-fields_except!(InFlight { attempt, lease_left_ms, retry_after_ms } revision);
+fields_except!(InFlight { attempt, lease_left_ms, retry_after_ms } revision, flow);
 
 /// This key was used for a different request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -331,8 +342,10 @@ pub struct InDoubtReply {
     pub checkpoint: Blob,
     /// The revision in doubt, which may be another than the caller's.
     pub revision: Option<u64>,
+    /// For a call of a flow: what is in doubt.
+    pub flow: Option<Box<Stopped>>,
 }
-fields_except!(InDoubtReply { token, attempt, since, checkpoint } revision);
+fields_except!(InDoubtReply { token, attempt, since, checkpoint } revision, flow);
 
 /// The operation ran; this is its result.
 #[derive(Clone, Debug, PartialEq, Eq)]

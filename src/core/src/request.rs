@@ -6,16 +6,17 @@ use crate::command::{FORMAT_OLDEST, ForgetMode};
 use crate::dated::Dated;
 use crate::error::{ErrorCode, Refusal};
 use crate::fingerprint::{Fields, Fingerprint};
+use crate::flow::{FlowAsk, FlowVerdict, FlowsAsk, StepAsk};
 use crate::formats::FormatRules;
 use crate::limits;
 use crate::money::Money;
 use crate::nonce::Nonce;
 use crate::outcome::Outcome;
-use crate::portable::Portable;
+use crate::portable::{Portable, PortableState};
 use crate::revision::Revision;
 use crate::seen_doubt::IfUnchanged;
 pub use crate::tenants::Tenants;
-use crate::text::{Label, Reason, Trace};
+use crate::text::{HolderName, Label, Reason, Trace};
 use crate::time::LogTime;
 use crate::token::Token;
 use crate::view::StateKind;
@@ -40,8 +41,13 @@ impl Request {
         let dates = |format| FormatRules::of(format).dates_by_queue();
         match &self.ask {
             Ask::Claim(ask) if !dates(format) && dates(self.ask.format()) => {
-                let ask =
-                    Ask::Claim(ClaimAsk { resumable: false, dated: None, is_lasting: false, ..ask.clone() });
+                let ask = Ask::Claim(ClaimAsk {
+                    resumable: false,
+                    dated: None,
+                    is_lasting: false,
+                    holder: None,
+                    ..ask.clone()
+                });
                 Cow::Owned(Self { not_after: self.not_after, ask })
             }
             _ => Cow::Borrowed(self),
@@ -80,13 +86,22 @@ pub enum Ask {
     GiveUp(GiveUpAsk),
     /// Decide a doubt, unless it has changed since it was read.
     ResolveSeen(Box<IfUnchanged<ResolveAsk>>),
+    /// End a step of a flow, and go on.
+    Step(Box<StepAsk>),
+    /// Decide a step of a flow, or the whole of it.
+    ResolveFlow(Box<FlowVerdict<ResolveAsk>>),
+    /// Read the unfinished flows in a range of one shard.
+    Flows(FlowsAsk),
 }
 tagged!(Ask {
     1 => Claim(ClaimAsk), 2 => Renew(RenewAsk), 3 => Complete(CompleteAsk), 4 => Release(ReleaseAsk),
     5 => Resolve(ResolveAsk), 6 => Forget(ForgetAsk), 7 => Get(GetAsk), 8 => List(ListAsk),
     9 => ReleaseUnknown(ReleaseAsk), 10 => Correct(CorrectAsk), 12 => Import(ImportAsk), 13 => Export(ExportAsk),
     15 => GiveUp(GiveUpAsk), 16 => ResolveSeen(Box<IfUnchanged<ResolveAsk>>),
+    22 => Step(Box<StepAsk>), 23 => ResolveFlow(Box<FlowVerdict<ResolveAsk>>), 24 => Flows(FlowsAsk),
 } extended {
+    21 => Claim(ClaimAsk).flow + holder + is_lasting + dated + resumable + mark + revision,
+    20 => Claim(ClaimAsk).holder + is_lasting + dated + resumable + mark + revision,
     19 => Claim(ClaimAsk).is_lasting + dated + resumable + mark + revision,
     18 => Claim(ClaimAsk).dated + resumable + mark + revision, 17 => Claim(ClaimAsk).resumable + mark + revision,
     14 => Claim(ClaimAsk).mark + revision, 11 => Claim(ClaimAsk).revision,
@@ -98,7 +113,12 @@ impl Ask {
     pub fn is_of_holder(&self) -> bool {
         matches!(
             self,
-            Self::Renew(_) | Self::Complete(_) | Self::Release(_) | Self::ReleaseUnknown(_) | Self::GiveUp(_)
+            Self::Renew(_)
+                | Self::Complete(_)
+                | Self::Release(_)
+                | Self::ReleaseUnknown(_)
+                | Self::GiveUp(_)
+                | Self::Step(_)
         )
     }
 
@@ -110,10 +130,11 @@ impl Ask {
             Self::Renew(_) => "renew",
             Self::Complete(_) => "complete",
             Self::Release(_) | Self::ReleaseUnknown(_) | Self::GiveUp(_) => "release",
-            Self::Resolve(_) | Self::Correct(_) | Self::ResolveSeen(_) => "resolve",
+            Self::Resolve(_) | Self::Correct(_) | Self::ResolveSeen(_) | Self::ResolveFlow(_) => "resolve",
+            Self::Step(ask) => ask.call.name(),
             Self::Forget(_) => "forget",
             Self::Get(_) => "get",
-            Self::List(_) => "list",
+            Self::List(_) | Self::Flows(_) => "list",
             Self::Import(_) => "import",
             Self::Export(_) => "export",
         }
@@ -134,7 +155,9 @@ impl Ask {
             Self::Import(ask) => Some(&ask.address),
             Self::ResolveSeen(ask) => Some(&ask.resolve.address),
             Self::GiveUp(ask) => Some(&ask.address),
-            Self::List(_) | Self::Export(_) => None,
+            Self::Step(ask) => Some(&ask.address),
+            Self::ResolveFlow(ask) => Some(&ask.resolve.address),
+            Self::List(_) | Self::Export(_) | Self::Flows(_) => None,
         }
     }
 
@@ -142,7 +165,19 @@ impl Ask {
     #[must_use]
     pub fn range(&self) -> Option<&ListAsk> {
         match self {
-            Self::List(list) | Self::Export(ExportAsk { list, .. }) => Some(list),
+            Self::List(list) | Self::Export(ExportAsk { list, .. }) | Self::Flows(FlowsAsk { list, .. }) => {
+                Some(list)
+            }
+            _ => None,
+        }
+    }
+
+    /// The same, to change it.
+    pub fn range_mut(&mut self) -> Option<&mut ListAsk> {
+        match self {
+            Self::List(list) | Self::Export(ExportAsk { list, .. }) | Self::Flows(FlowsAsk { list, .. }) => {
+                Some(list)
+            }
             _ => None,
         }
     }
@@ -151,6 +186,11 @@ impl Ask {
     #[must_use]
     pub fn format(&self) -> u8 {
         match self {
+            Self::Claim(ClaimAsk { flow: Some(_), .. } | ClaimAsk { holder: Some(_), .. })
+            | Self::Import(ImportAsk { record: Portable { state: PortableState::Flow(_), .. }, .. })
+            | Self::Step(_)
+            | Self::ResolveFlow(_)
+            | Self::Flows(_) => crate::flow::FORMAT,
             Self::Complete(ask) => ask.outcome.format(),
             Self::Resolve(ask) => ask.outcome.as_ref().map_or(FORMAT_OLDEST, Outcome::format),
             Self::ReleaseUnknown(_) | Self::Correct(_) => 2,
@@ -225,10 +265,14 @@ pub struct ClaimAsk {
     pub dated: Option<Dated>,
     /// Whether the key is remembered for as long as possible, unless the policy has a shorter memory than the default one.
     pub is_lasting: bool,
+    /// The caller's host and process, for operators.
+    pub holder: Option<HolderName>,
+    /// Makes it the claim of a flow, or of a one-step form. It then has no mark.
+    pub flow: Option<FlowAsk>,
 }
 fields_except!(ClaimAsk {
     address, fingerprint, fields, nonce, lease_ms, wait_ms, first_sent, label, trace, value,
-} revision, mark, resumable, dated, is_lasting);
+} revision, mark, resumable, dated, is_lasting, holder, flow);
 
 /// Extend a claim, move its recovery point, set its mark.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

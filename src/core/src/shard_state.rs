@@ -231,6 +231,9 @@ fn needs_ancestry(command: &Command, found: Option<&Record>, lost: Lost, now: Lo
     let has_ancestry = found.is_some_and(|record| record.routed.is_some());
     match &command.verb {
         Verb::Region(_) => true,
+        Verb::Step(_) | Verb::ResolveFlow(_) | Verb::Claim(Claim { flow: Some(_), .. }) if is_after_loss => {
+            true
+        }
         Verb::Claim(_) | Verb::Import(_) if !lost.declared.is_none() => true,
         Verb::Claim(claim) if claim.gaps.is_some() || regions::gap::is_queued_before_memory(claim, now) => {
             true

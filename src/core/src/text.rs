@@ -79,6 +79,27 @@ bounded_text!(
     limits::PRINCIPAL_BYTES
 );
 
+bounded_text!(
+    /// The name of a step of a flow; at most 64 bytes.
+    StepName,
+    "name",
+    limits::STEP_NAME_BYTES
+);
+bounded_text!(
+    /// The host and process of a caller; at most 128 bytes.
+    HolderName,
+    "holder",
+    limits::HOLDER_BYTES
+);
+
+impl Reason {
+    /// As much of a text as fits.
+    #[must_use]
+    pub fn cut(text: &str) -> Self {
+        Self(text[..text.floor_char_boundary(limits::REASON_BYTES)].to_owned())
+    }
+}
+
 const PROTECTION: &str = "@protection";
 
 impl Principal {

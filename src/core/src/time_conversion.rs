@@ -158,6 +158,10 @@ impl Record {
             State::Completed(completed) => lag.delay(&mut completed.expires_at),
             State::Spent(spent) => lag.delay(&mut spent.forgotten_at),
         }
+        if let Some(flow) = &mut self.flow {
+            flow.resumed.iter_mut().for_each(|resumed| lag.redate(&mut resumed.at, held_ms));
+            flow.open_step_mut().into_iter().for_each(|open| lag.redate(&mut open.left_at, held_ms));
+        }
         if let Some(history) = &mut self.history {
             lag.delay(&mut history.kept_until);
         }

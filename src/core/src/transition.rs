@@ -3,6 +3,7 @@
 //! [`transition`] is total and depends only on its arguments. It first applies expiry up to the command's log time,
 //! then tries the verb's rows in the order of the protocol's tables.
 
+use crate::address::Address;
 use crate::command::{Command, FORMAT, FORMAT_OLDEST, Verb};
 use crate::error::{ErrorCode, Refusal};
 use crate::formats::FormatRules;
@@ -114,7 +115,14 @@ pub(crate) fn decide_in(
         return Transition::keep(Reply::Error(Refusal::definite(ErrorCode::TooLate, text)));
     }
     let settled = found.and_then(|record| record.settle(at.time));
-    let input = VerbInput { found: settled.as_deref(), format, principal: &command.principal, at, stamp };
+    let input = VerbInput {
+        found: settled.as_deref(),
+        format,
+        address: &command.address,
+        principal: &command.principal,
+        at,
+        stamp,
+    };
     let transition = match &command.verb {
         Verb::Claim(claim) => verbs::claim::apply(claim, &input),
         Verb::Renew(renew) => verbs::renew::apply(renew, &input),
@@ -126,6 +134,8 @@ pub(crate) fn decide_in(
         Verb::ReleaseUnknown(release) => verbs::release::apply_unknown(release, &input),
         Verb::Import(import) => verbs::import::apply(import, &input),
         Verb::GiveUp(nonce) => verbs::give_up::apply(*nonce, &input),
+        Verb::Step(step) => verbs::step::apply(step, &input),
+        Verb::ResolveFlow(verdict) => verbs::resolve_flow::apply(verdict, &input),
         Verb::Protect(note) => crate::protect::apply(*note, &input),
         // These need the state of the shard: see `apply_entry`.
         Verb::Region(_) | Verb::Split(_) => Transition::keep(Reply::Ignored),
@@ -143,6 +153,8 @@ pub(crate) struct VerbInput<'a> {
     pub(crate) found: Option<&'a Record>,
     /// The command's format, which decides which rules apply.
     pub(crate) format: u8,
+    /// The address of the record.
+    pub(crate) address: &'a Address,
     /// The client that sent the command.
     pub(crate) principal: &'a Principal,
     /// Where the command is applied.

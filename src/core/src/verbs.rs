@@ -1,6 +1,8 @@
 //! The verbs, one file each: the rows of the protocol's tables, in their order.
 
+mod begin_step;
 pub(crate) mod claim;
+mod claim_flow;
 pub(crate) mod complete;
 pub(crate) mod forget;
 pub(crate) mod get;
@@ -9,6 +11,8 @@ pub(crate) mod import;
 pub(crate) mod release;
 pub(crate) mod renew;
 pub(crate) mod resolve;
+pub(crate) mod resolve_flow;
+pub(crate) mod step;
 
 use crate::record::Record;
 use crate::token::Token;

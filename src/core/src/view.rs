@@ -4,6 +4,8 @@ mod bytes;
 
 use crate::address::Address;
 use crate::bytes::Blob;
+use crate::flow::{FlowView, StepKey};
+use crate::holder::Holder;
 use crate::money::Money;
 use crate::outcome::{Outcome, OutcomeClass};
 use crate::resolution::Resolution;
@@ -90,6 +92,12 @@ impl View {
         self.detail.as_ref()?.release_reason.as_ref().map(Reason::as_str)
     }
 
+    /// Its steps, if it is a flow that has not ended and the caller may see that.
+    #[must_use]
+    pub fn flow(&self) -> Option<&FlowView> {
+        self.detail.as_ref()?.flow.as_deref()
+    }
+
     /// The outcome of the operation, if it is stored and the caller may see it.
     #[must_use]
     pub fn outcome(&self) -> Option<&Outcome> {
@@ -114,6 +122,10 @@ pub struct ViewDetail {
     pub value: Option<Money>,
     /// The last resolution.
     pub resolution: Option<Resolution>,
+    /// Its steps, if it is a flow that has not ended.
+    pub flow: Option<Box<FlowView>>,
+    /// Who got the last grant, until it ends.
+    pub holder: Option<Box<Holder>>,
 }
 
 /// One row of a listing.
@@ -123,6 +135,16 @@ pub struct Row {
     pub address: Address,
     /// The record, without outcome and checkpoint.
     pub view: View,
+}
+
+impl Row {
+    /// For a doubt: the key that its work, or its step, got for the provider.
+    #[must_use]
+    pub fn step_key(&self) -> Option<StepKey> {
+        let step = self.view.flow().and_then(FlowView::step_in_doubt).map_or("", |name| name.as_str());
+        let revision = self.view.revisions.map(|it| it.last);
+        (self.view.state == StateKind::InDoubt).then(|| StepKey::of(&self.address, revision, step))
+    }
 }
 
 /// One page of one shard's listing, in canonical order.

@@ -211,6 +211,8 @@ async fn publish(router: &Arc<Router>, next: &Map) -> Result<Map, Refusal> {
         resumable: false,
         dated: None,
         is_lasting: false,
+        flow: None,
+        holder: None,
     };
     match ask(router, Ask::Claim(claim)).await.reply {
         Reply::Granted(grant) => {

@@ -35,6 +35,8 @@ pub struct GroupStats {
     pub waiters: usize,
     /// The age of the oldest claim in doubt, ms.
     pub oldest_doubt_ms: u64,
+    /// Its unfinished flows.
+    pub flows: hapax_store::records::FlowCounts,
     /// The record store's figures.
     pub records: ShardStats,
 }
@@ -160,6 +162,7 @@ pub fn group_stats(context: &Context, replica: &Replica) -> GroupStats {
         queued: replica.queue().queued(),
         waiters: replica.queue().for_holder(),
         oldest_doubt_ms: oldest.map_or(0, |since| now.0.saturating_sub(since.0)),
+        flows: shard.records.flow_counts(now),
         records: stats,
     }
 }

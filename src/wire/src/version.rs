@@ -6,7 +6,7 @@
 //! | version | what it added |
 //! |---|---|
 //! | 5 | everything not named below, with command format 4 (see [`hapax_core::command::FORMAT`]) |
-//! | 6 | command format 5; the losses in the map; the time of the other regions |
+//! | 6 | command format 5; the losses in the map; the time of the other regions; flows and holders in views |
 //!
 //! Messages never change. The tags of a new version are sent only to a side that supports it;
 //! the version that two nodes agree on therefore determines the command formats that both support.
@@ -26,6 +26,8 @@ pub enum Addition {
     Format,
     /// The map has losses, and operators close gaps.
     Gaps,
+    /// A view shows a flow and a holder.
+    Flows,
 }
 
 impl Addition {
@@ -33,7 +35,7 @@ impl Addition {
     #[must_use]
     pub const fn version(self) -> u16 {
         match self {
-            Self::Format | Self::Gaps => 6,
+            Self::Format | Self::Gaps | Self::Flows => 6,
         }
     }
 

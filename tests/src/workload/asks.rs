@@ -50,6 +50,8 @@ pub(super) fn claim(key: &Key, fingerprint: Fingerprint, rng: &mut Rng) -> Claim
         resumable: !(key.has_plain_claims && rng.chance(250)),
         dated: None,
         is_lasting: false,
+        flow: None,
+        holder: None,
     }
 }
 

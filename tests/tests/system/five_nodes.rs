@@ -64,6 +64,8 @@ async fn refused(addr: &str, client: &Client, shard: u32) -> Result<()> {
         resumable: true,
         dated: None,
         is_lasting: false,
+        flow: None,
+        holder: None,
     });
     let (mut raw, _) = Raw::greeted(addr).await?;
     let answer = raw.ask_all(&[ask], 3000).await?.remove(0);

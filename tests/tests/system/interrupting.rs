@@ -114,6 +114,7 @@ fn granted(token: u64) -> Reply {
         shadow_of: None,
         previous: None,
         marked: false,
+        flow: None,
     })
 }
 

@@ -14,6 +14,7 @@ mod console;
 mod dev;
 mod failover;
 mod five_nodes;
+mod flows;
 mod founding;
 mod gaps;
 mod gateway;

@@ -142,6 +142,8 @@ fn claim(client: &Client) -> Result<Ask> {
         resumable: true,
         dated: None,
         is_lasting: false,
+        flow: None,
+        holder: None,
     };
     Ok(Ask::Claim(claim))
 }

@@ -92,7 +92,7 @@ const ARROWS: [(&str, &str, &[&str]); 16] = [
 ];
 
 /// Crates that the core may know: bytes, errors, hashes with a fixed key.
-const CORE_KNOWS: [&str; 11] = [
+const CORE_KNOWS: [&str; 12] = [
     "bincode",
     "bytes",
     "foldhash",
@@ -103,6 +103,7 @@ const CORE_KNOWS: [&str; 11] = [
     "siphasher",
     "smol_str",
     "thiserror",
+    "uuid",
     "xxhash-rust",
 ];
 
@@ -163,6 +164,8 @@ fn the_core_knows_no_time_no_disk_no_network() {
     all_keep("the core depends on bytes, errors and hashes alone", &foreign);
     let forbidden = [
         "tokio",
+        "Uuid::new_v",
+        "Uuid::now_v",
         "Instant",
         "SystemTime",
         "std::net",

@@ -10,7 +10,18 @@ use std::fs;
 const ORDERS: [(&str, &[&str]); 16] = [
     (
         "src/core/src",
-        &["policy", "view", "record", "access", "verbs", "cluster_history", "regions", "split", "quota"],
+        &[
+            "policy",
+            "flow",
+            "view",
+            "record",
+            "access",
+            "verbs",
+            "cluster_history",
+            "regions",
+            "split",
+            "quota",
+        ],
     ),
     ("src/wire/src", &["codec", "frame", "status", "map", "client", "peer"]),
     ("src/store/src", &["disk", "log", "codec", "records"]),

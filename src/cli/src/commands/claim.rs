@@ -82,6 +82,8 @@ impl ClaimArgs {
             resumable: self.resumable,
             dated: None,
             is_lasting: false,
+            flow: None,
+            holder: None,
         }))
     }
 

@@ -3,6 +3,7 @@
 use crate::args::{Globals, ms, operation};
 use crate::session::Session;
 use clap::Args;
+use hapax_core::flow::FlowsAsk;
 use hapax_core::request::{Ask, ListAsk};
 use hapax_core::view::Row;
 use hapax_core::{Address, Operation, Reply, StateKind, limits};
@@ -20,6 +21,8 @@ Examples:
       the same for acme and for acme/m-42, acme/m-43, …
   hapax list --all --state in_doubt --older 5m
       those of every tenant that have been in doubt for 5 minutes or more
+  hapax list --all --unfinished
+      the flows that stand still, each with its last step and the cause
   hapax list payments.charge --limit 1000 --json | jq -r '.rows[].key'")]
 pub(super) struct ListArgs {
     /// List only this operation, such as payments.charge
@@ -28,6 +31,9 @@ pub(super) struct ListArgs {
     /// List only this state: claimed, open, in_doubt, completed or spent
     #[arg(long, value_name = "STATE", value_parser = values::state)]
     pub(super) state: Option<StateKind>,
+    /// List only flows that have begun and have no holder: a worker goes on with them, unless they are blocked
+    #[arg(long, conflicts_with = "state")]
+    unfinished: bool,
     /// List the records of every tenant, whatever --tenant says; needs the role reader or operator for '*'
     #[arg(long)]
     pub(super) all: bool,
@@ -113,10 +119,8 @@ impl ListArgs {
             limit: rows.min(limits::LIST_ROWS),
             ..ListAsk::of_all_tenants(shard)
         };
-        Ask::List(if self.all {
-            of_all
-        } else {
-            ListAsk { tenants: globals.tenant.clone().into(), ..of_all }
-        })
+        let list =
+            if self.all { of_all } else { ListAsk { tenants: globals.tenant.clone().into(), ..of_all } };
+        if self.unfinished { Ask::Flows(FlowsAsk { list, only_due: false }) } else { Ask::List(list) }
     }
 }

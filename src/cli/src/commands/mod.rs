@@ -38,6 +38,7 @@ mod restore;
 mod run;
 mod server;
 mod shard;
+mod sql;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -140,6 +141,7 @@ enum Command {
     Cert(cert::CertArgs),
     Token(token::TokenArgs),
     Audit(audit::AuditArgs),
+    Sql(sql::SqlArgs),
     Completions(completions::CompletionsArgs),
     ManPages(man_pages::ManPagesArgs),
 }
@@ -193,6 +195,7 @@ pub(crate) fn run_in(arguments: impl IntoIterator<Item = OsString>, world: impl 
         Command::Cert(args) => args.run(screen),
         Command::Token(args) => args.run(screen),
         Command::Audit(args) => args.run(screen),
+        Command::Sql(args) => args.run(screen),
         Command::Completions(args) => args.run(screen),
         Command::ManPages(args) => args.run(),
         _ => client_side(&cli, screen),
@@ -317,6 +320,7 @@ async fn verb(
         | Command::Status(_)
         | Command::Doctor(_)
         | Command::Health(_)
+        | Command::Sql(_)
         | Command::Completions(_)
         | Command::ManPages(_)
         | Command::Top(_)

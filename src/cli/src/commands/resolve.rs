@@ -3,9 +3,10 @@
 use crate::args::{About, Globals, Holder, Target, outcome_class, reason};
 use crate::render::clamped::Asked;
 use clap::{ArgGroup, Args};
+use hapax_core::flow::FlowVerdict;
 use hapax_core::record::Spent;
 use hapax_core::request::{Ask, CorrectAsk, ResolveAsk};
-use hapax_core::{LogTime, OutcomeClass, Reply, seen_doubt};
+use hapax_core::{LogTime, OutcomeClass, Reply, StepName, seen_doubt};
 use hapax_server::text::values;
 
 /// Decide a claim in doubt, once you have found out what happened
@@ -21,7 +22,10 @@ Examples:
       --since-ms 1767225600000 --reason 'never reached the card network'
   hapax resolve payments.charge order-991 --token 8193 --complete rejected \\
       --replaces DIGEST --reason 'was declined'
-      corrects an earlier resolve; `hapax get` shows the digest of its outcome"
+      corrects an earlier resolve; `hapax get` shows the digest of its outcome
+  hapax resolve payments.charge order-991 --token 8193 --step mail --complete success \\
+      --reason 'the mail server has it'
+      decides one step of a flow, which a worker then finishes"
 )]
 pub(super) struct ResolveArgs {
     #[command(flatten)]
@@ -43,6 +47,12 @@ pub(super) struct ResolveArgs {
     /// Decide a doubt that `hapax forget` has erased. No result is stored; if it did not happen, use `forget --reset`
     #[arg(long, requires = "complete", conflicts_with_all = ["replaces", "release"])]
     force: bool,
+    /// Decide this step of a flow, which then goes on
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["since_ms", "replaces", "force", "retention"])]
+    step: Option<String>,
+    /// Decide a whole flow: --complete ends it, whatever its steps have done, and --release lets it go on
+    #[arg(long, conflicts_with_all = ["step", "since_ms", "replaces", "force"])]
+    flow: bool,
     #[command(flatten)]
     about: About,
     /// Store this reason with the record: at most 512 bytes
@@ -71,6 +81,13 @@ impl ResolveArgs {
         Ok(match (self.replaces.or(self.force.then_some(Spent::ERASED)), outcome) {
             (Some(replaces), Some(outcome)) => {
                 Ask::Correct(CorrectAsk { address, token, replaces, outcome, retention_ms, reason })
+            }
+            (_, outcome) if self.flow || self.step.is_some() => {
+                let resolve = ResolveAsk { address, token, outcome, retention_ms, reason };
+                Ask::ResolveFlow(Box::new(FlowVerdict {
+                    resolve,
+                    step: self.step.clone().map(StepName::new).transpose()?,
+                }))
             }
             (_, outcome) => {
                 let verdict = ResolveAsk { address, token, outcome, retention_ms, reason };

@@ -5,8 +5,10 @@
 use super::fault::{Fault, bad};
 use super::read::json::cause;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use hapax_core::flow::Flow;
 use hapax_core::portable::{
-    PortableCompleted, PortableDoubt, PortableOpen, PortableRequest, PortableSpent, PortableState,
+    PortableCompleted, PortableDoubt, PortableFlow, PortableOpen, PortableRequest, PortableSpent,
+    PortableState,
 };
 use hapax_core::{
     Address, Blob, Fingerprint, Forms, Key, Label, LogTime, Metadata, Omitted, Operation, Outcome, Payload,
@@ -38,7 +40,7 @@ object!(Line {
     key_encoding: Base64, outcome: String, completed_at_ms: u64, since_ms: u64, expires_at_ms: u64,
     forgotten_at_ms: u64, void: bool, marked: bool, revisions: Numbers, fingerprint: Print, replay_unchecked: bool, label: String,
     value: String, metadata: About, result: String, result_encoding: Base64, result_omitted: Digest,
-    checkpoint: String, checkpoint_encoding: Base64,
+    checkpoint: String, checkpoint_encoding: Base64, flow: String,
 });
 object!(Numbers { last: String,; current: String, floor: String, });
 object!(Print { algorithm: u8, digest: String,; exact: String, });
@@ -135,6 +137,9 @@ pub(crate) fn line(address: &Address, record: &Portable) -> String {
         }
         PortableState::InDoubt(PortableDoubt { since, checkpoint }) => {
             line.set_unfinished(*since, checkpoint)
+        }
+        PortableState::Flow(PortableFlow { since, flow }) => {
+            (line.since_ms, line.flow) = (Some(since.0), Some(BASE64_STANDARD.encode(flow.to_bytes())));
         }
         PortableState::Open(PortableOpen { since, until, is_void, is_marked, checkpoint }) => {
             line.set_unfinished(*since, checkpoint);
@@ -264,6 +269,11 @@ impl Line {
                 PortableState::Completed(PortableCompleted { outcome, at: at()?, expires_at, forgotten_at })
             }
             "spent" => PortableState::Spent(PortableSpent { class, at: at()?, forgotten_at }),
+            "in_doubt" if let Some(text) = self.flow.take() => {
+                let flow = Flow::from_bytes(&decoded("flow", text, Some(&Base64::Base64))?);
+                let flow = Box::new(flow.ok_or_else(|| bad("flow is not the journal of an export"))?);
+                PortableState::Flow(PortableFlow { since: since()?, flow })
+            }
             "in_doubt" => PortableState::InDoubt(PortableDoubt { since: since()?, checkpoint }),
             "open" => PortableState::Open(PortableOpen {
                 since: since()?,

@@ -2,6 +2,7 @@
 
 use super::{Shown, plain_table};
 use crate::args::paste;
+use hapax_core::flow::{FlowView, Form};
 use hapax_core::outcome::Metadata;
 use hapax_core::reply::{Ended, Granted, InDoubtReply, Replayed};
 use hapax_core::view::{Row, View};
@@ -50,6 +51,8 @@ pub(crate) fn rows(rows: &[Row], more: bool, columns: Columns) -> String {
     let has_revisions = rows.iter().any(|row| row.view.revisions.is_some());
     let header = first.chain(["KEY", "STATE", "TOKEN", "ATTEMPT", "SINCE", "UNTIL"]);
     let header = header.chain(["LAST", "CURRENT", "FLOOR"].into_iter().filter(|_| has_revisions));
+    let has_flows = rows.iter().any(|row| row.view.flow().is_some());
+    let header = header.chain(has_flows.then_some("STEP"));
     let header: Vec<&str> = header.chain(has_reasons.then_some("REASON")).collect();
     let mut table = plain_table(&header);
     for Row { address, view } in rows {
@@ -64,6 +67,14 @@ pub(crate) fn rows(rows: &[Row], more: bool, columns: Columns) -> String {
             revisions.into_iter().filter(|_| has_revisions).map(|it| digits(it).unwrap_or_default());
         let reason =
             has_reasons.then(|| view.release_reason().map(|it| format!("{it:?}")).unwrap_or_default());
+        let last_step = view.flow().and_then(|flow| flow.steps.last()).filter(|step| !step.name.is_empty());
+        let step = has_flows.then(|| {
+            last_step
+                .map(|it| format!("{} ({})", it.name.as_str().escape_debug(), it.status.name()))
+                .unwrap_or_default()
+        });
+        let state =
+            if view.flow().is_some_and(|flow| flow.is_blocked) { format!("{state}, blocked") } else { state };
         let tenant = columns.tenant.then(|| address.tenant().to_owned());
         let operation = columns.operation.then(|| address.operation().to_owned());
         table.add_row(
@@ -79,6 +90,7 @@ pub(crate) fn rows(rows: &[Row], more: bool, columns: Columns) -> String {
                     time(view.until),
                 ])
                 .chain(revisions)
+                .chain(step)
                 .chain(reason),
         );
     }
@@ -94,7 +106,10 @@ fn reply(page: &mut Page, reply: &Reply) {
     match reply {
         Reply::Granted(it) => granted(page, it),
         Reply::InFlight(it) => {
-            page.title("in flight: another caller is running it");
+            page.title(match it.lease_left_ms {
+                0 => "in flight: it is an unfinished flow, which only its own code goes on with",
+                _ => "in flight: another caller is running it",
+            });
             page.maybe("revision", digits(it.revision));
             page.row("attempt", it.attempt.to_string());
             page.row("lease left", span(it.lease_left_ms));
@@ -111,7 +126,7 @@ fn reply(page: &mut Page, reply: &Reply) {
             page.title("revision conflict: the current revision is not the expected one");
             page.row("current", it.current.to_string());
         }
-        Reply::Imported(_) | Reply::Exists(_) | Reply::Exported(_) => page.title(reply.name()),
+        Reply::Imported(_) | Reply::Exists(_) | Reply::Exported(_) | Reply::Step(_) => page.title(reply.name()),
         Reply::Mismatch(it) if it.algorithm => {
             page.title("mismatch: this key was used with another fingerprint algorithm");
             page.row("try", "`hapax get`, or --json-body with the request, as sent by clients in other languages".to_owned());
@@ -215,6 +230,12 @@ fn view(page: &mut Page, it: &View) {
     page.title(match it.state {
         StateKind::Absent => "absent: there is no record",
         StateKind::Claimed => "claimed: a caller is running it",
+        StateKind::Open if it.flow().is_some_and(|flow| flow.is_blocked) => {
+            "open: a blocked flow, which needs other code or an operator"
+        }
+        StateKind::Open if it.flow().is_some() => {
+            "open: an unfinished flow, which a retry or a worker goes on with"
+        }
         StateKind::Open => "open: no caller holds it, the next claim takes it over",
         StateKind::InDoubt => "in doubt: it may have happened",
         StateKind::Completed => "completed",
@@ -241,6 +262,13 @@ fn view(page: &mut Page, it: &View) {
     }
     page.maybe("imported", it.imported.then(|| yes(true)));
     let Some(detail) = &it.detail else { return };
+    page.maybe(
+        "holder",
+        detail.holder.as_ref().map(|it| format!("{}, since {}", it.name, utc(it.granted_at.0))),
+    );
+    if let Some(flow) = &detail.flow {
+        journal(page, it.state, flow);
+    }
     page.maybe("label", detail.label.as_ref().map(ToString::to_string));
     page.maybe("value", detail.value.as_ref().map(show_money));
     page.maybe("trace", detail.first_trace.as_ref().map(ToString::to_string));
@@ -258,6 +286,30 @@ fn view(page: &mut Page, it: &View) {
         }
         metadata(page, &outcome.metadata);
         result(page, &outcome.result);
+    }
+}
+
+fn journal(page: &mut Page, state: StateKind, flow: &FlowView) {
+    page.row("started", utc(flow.started.0));
+    if flow.form == Form::OneStep {
+        return;
+    }
+
+    for step in &flow.steps {
+        page.row(step.kind.name(), format!("{}: {}", step.name, step.status.name().replace('_', " ")));
+    }
+    match (state, flow.step_in_doubt()) {
+        (StateKind::InDoubt, Some(step)) => {
+            page.row("in doubt", format!("this step alone: resolve it with --step {step}"))
+        }
+        (StateKind::InDoubt, None) => page.row(
+            "in doubt",
+            "the whole flow, which may have gone further: resolve it with --flow".to_owned(),
+        ),
+        (StateKind::Open, _) => {
+            page.row("next try", flow.due_at.map_or("none by a worker".to_owned(), |due| utc(due.0)))
+        }
+        _ => {}
     }
 }
 

@@ -28,6 +28,7 @@ fn granted() -> Granted {
         shadow_of: None,
         previous: None,
         marked: false,
+        flow: None,
     }
 }
 
@@ -64,6 +65,8 @@ fn view() -> View {
             first_trace: None,
             value: Some(Money::new(1234, *b"EUR").unwrap()),
             resolution: None,
+            flow: None,
+            holder: None,
         }),
         imported: false,
         revisions: None,
@@ -171,12 +174,22 @@ fn every_reply() -> Vec<(Reply, u8)> {
         since: LogTime(0),
         checkpoint: Blob::default(),
         revision: None,
+        flow: None,
     };
     let refusal = Refusal::definite(ErrorCode::Quota, "x");
     vec![
         (Reply::Granted(granted()), 0),
         (Reply::Replayed(replayed(b"")), 10),
-        (Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 1, retry_after_ms: 1, revision: None }), 11),
+        (
+            Reply::InFlight(InFlight {
+                attempt: 1,
+                lease_left_ms: 1,
+                retry_after_ms: 1,
+                revision: None,
+                flow: None,
+            }),
+            11,
+        ),
         (Reply::InDoubt(in_doubt), 12),
         (Reply::Mismatch(Mismatch { algorithm: false, fields: vec![], revision: false }), 13),
         (Reply::Spent(SpentReply { class: None, completed_at: LogTime(0) }), 14),

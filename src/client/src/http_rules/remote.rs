@@ -85,6 +85,8 @@ pub struct Handled {
     pub raised: bool,
     /// Whether the work is known to have begun.
     pub has_begun: bool,
+    /// Whether the handler has no effect outside its flows, so that it may run again after any failure.
+    pub only_flows: bool,
 }
 
 impl Context {
@@ -187,7 +189,7 @@ impl Route {
         calls: &impl Calls,
         (address, token): (Address, Token),
         context: &Context,
-        Handled { response, raised, has_begun }: Handled,
+        Handled { response, raised, has_begun, only_flows }: Handled,
     ) -> Ended {
         let (mut parts, body) = response.into_parts();
         let crash = (raised && parts.status.as_u16() >= 500).then_some(Outcome::InDoubt);
@@ -216,6 +218,10 @@ impl Route {
         let (name, ask) = match judged.ending {
             Ending::Success(it) => complete(OutcomeClass::Success, it),
             Ending::Rejected(it) => complete(OutcomeClass::Rejected, it),
+            Ending::Error(_) | Ending::Unknown(_) if only_flows => (
+                "release",
+                Ask::Release(release(format!("the handler answered with status {}", parts.status.as_u16()))),
+            ),
             Ending::Error(it) => complete(OutcomeClass::Error, it),
             Ending::TryAgain(why) => ("release", Ask::Release(release(why))),
             Ending::Unknown(why) => ("in_doubt", Ask::ReleaseUnknown(release(why))),

@@ -166,8 +166,10 @@ mod tests {
     #[test]
     fn each_refusal_has_its_status_and_says_when_to_ask_again() {
         let (token, checkpoint) = (Token::from(7), Blob::from("private"));
-        let doubt = InDoubtReply { token, attempt: 2, since: LogTime(9), checkpoint, revision: None };
-        let running = InFlight { attempt: 1, lease_left_ms: 900, retry_after_ms: 1001, revision: None };
+        let doubt =
+            InDoubtReply { token, attempt: 2, since: LogTime(9), checkpoint, revision: None, flow: None };
+        let running =
+            InFlight { attempt: 1, lease_left_ms: 900, retry_after_ms: 1001, revision: None, flow: None };
         let spent = SpentReply { class: Some(OutcomeClass::Error), completed_at: LogTime(3) };
         let mismatch = Mismatch { algorithm: false, fields: vec![], revision: false };
         for (reply, name, status, again) in [

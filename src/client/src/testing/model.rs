@@ -55,9 +55,9 @@ impl Model {
                 Err(refusal) => read(Reply::Error(refusal)),
                 Ok(Prepared::Answer(reply)) => read(reply),
                 Ok(Prepared::List(ask)) => read(Reply::Page(self.page(&ask, now))),
-                Ok(Prepared::Export(_)) => read(Reply::Error(Refusal::definite(
+                Ok(Prepared::Export(_) | Prepared::Flows(..)) => read(Reply::Error(Refusal::definite(
                     ErrorCode::Version,
-                    "a cluster for tests has no export",
+                    "a cluster for tests has no export, and lists no flows",
                 ))),
                 Ok(Prepared::Get { address, fingerprint, reads, .. }) => {
                     let found = self.records.0.get(&address);

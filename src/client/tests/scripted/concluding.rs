@@ -109,7 +109,13 @@ async fn work_does_not_begin_under_a_lease_that_ended_while_it_was_renewed() {
     let (world, client) = holding(move |seen| match seen.request.ask {
         Ask::Claim(_) => {
             claims += 1;
-            let running = InFlight { attempt: 1, lease_left_ms: 1000, retry_after_ms: 1000, revision: None };
+            let running = InFlight {
+                attempt: 1,
+                lease_left_ms: 1000,
+                retry_after_ms: 1000,
+                revision: None,
+                flow: None,
+            };
             (claims <= 4).then_some(Act::Reply(Reply::InFlight(running)))
         }
         Ask::Renew(_) => {

@@ -184,7 +184,13 @@ async fn a_mark_returns_only_once_it_is_kept() {
 
 #[tokio::test(start_paused = true)]
 async fn a_shadow_runs_and_leaves_nothing_behind() {
-    let would = Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 5, retry_after_ms: 5, revision: None });
+    let would = Reply::InFlight(InFlight {
+        attempt: 1,
+        lease_left_ms: 5,
+        retry_after_ms: 5,
+        revision: None,
+        flow: None,
+    });
     let shadow =
         Granted { token: Token::NONE, attempt: 0, shadow_of: Some(Box::new(would.clone())), ..grant() };
     let (world, client) = holding(move |seen| {
@@ -287,7 +293,13 @@ async fn a_result_that_was_not_kept_is_replayed_as_such() {
 #[tokio::test(start_paused = true)]
 async fn every_other_reply_to_the_claim_has_its_name() {
     let replies = [
-        Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 5, retry_after_ms: 5, revision: None }),
+        Reply::InFlight(InFlight {
+            attempt: 1,
+            lease_left_ms: 5,
+            retry_after_ms: 5,
+            revision: None,
+            flow: None,
+        }),
         Reply::Mismatch(Mismatch { algorithm: false, fields: vec![], revision: false }),
         Reply::InDoubt(InDoubtReply {
             token: Token::from(1),
@@ -295,6 +307,7 @@ async fn every_other_reply_to_the_claim_has_its_name() {
             since: LogTime(1),
             checkpoint: Blob::default(),
             revision: None,
+            flow: None,
         }),
         Reply::Spent(SpentReply { class: None, completed_at: LogTime(1) }),
         Reply::TooOld,
@@ -327,7 +340,8 @@ async fn after_a_long_wait_the_lease_is_renewed_before_the_work_begins() {
     let mut claims = 0;
     let (world, client) = holding(move |seen| {
         claims += i32::from(matches!(seen.request.ask, Ask::Claim(_)));
-        let running = InFlight { attempt: 1, lease_left_ms: 1000, retry_after_ms: 1000, revision: None };
+        let running =
+            InFlight { attempt: 1, lease_left_ms: 1000, retry_after_ms: 1000, revision: None, flow: None };
         (claims <= 4).then_some(Act::Reply(Reply::InFlight(running)))
     })
     .await;

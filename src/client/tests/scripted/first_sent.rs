@@ -123,6 +123,8 @@ async fn a_middleware_gets_that_400_ready_to_send() {
         resumable: false,
         dated: None,
         is_lasting: false,
+        flow: None,
+        holder: None,
     };
     let response = route.claim(&client, &ask, &keyed.context).await.response.expect("a response");
     assert_refused(response.status().as_u16(), response.body(), "first_sent", "is required");

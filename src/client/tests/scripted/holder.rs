@@ -24,6 +24,7 @@ pub(crate) fn grant() -> Granted {
         shadow_of: None,
         previous: None,
         marked: false,
+        flow: None,
     }
 }
 

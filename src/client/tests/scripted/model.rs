@@ -61,7 +61,9 @@ impl Model {
         match prepare_request(request, &Principal::default(), ReadRights::READER, &self.policies, FORMAT) {
             Err(refusal) => Reply::Error(refusal),
             Ok(Prepared::Answer(reply)) => reply,
-            Ok(Prepared::List(_) | Prepared::Export(_)) => refusal("nothing here lists"),
+            Ok(Prepared::List(_) | Prepared::Export(_) | Prepared::Flows(..)) => {
+                refusal("nothing here lists")
+            }
             Ok(Prepared::Get { address, fingerprint, reads, .. }) => {
                 let at = ReadAt { applied: time, stamp: time };
                 let found = self.records.0.get(&address);

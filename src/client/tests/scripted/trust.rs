@@ -165,6 +165,7 @@ fn in_flight() -> Act {
         lease_left_ms: 500,
         retry_after_ms: 100,
         revision: None,
+        flow: None,
     }))
 }
 
@@ -181,6 +182,7 @@ pub(crate) fn granted(token: u64, lease_ms: u64) -> Reply {
         shadow_of: None,
         previous: None,
         marked: false,
+        flow: None,
     })
 }
 

@@ -143,6 +143,8 @@ pub(crate) fn claim_for(key: &str, n: u64, wait_ms: u64, lease_ms: Option<u64>) 
         resumable: true,
         dated: None,
         is_lasting: false,
+        flow: None,
+        holder: None,
     })
 }
 

@@ -236,6 +236,7 @@ impl Story {
             Prepared::Get { address, fingerprint, reads, .. } => Work::Get { address, fingerprint, reads },
             Prepared::List(ask) => Work::List(Box::new(RangeRead::List(ask))),
             Prepared::Export(ask) => Work::List(Box::new(RangeRead::Export(ask))),
+            Prepared::Flows(ask, owner) => Work::List(Box::new(RangeRead::Flows(ask, owner))),
             Prepared::Answer(reply) => return Err(format!("answered at once: {}", reply.name()).into()),
         };
         self.names.push(name.to_owned());

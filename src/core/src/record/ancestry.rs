@@ -392,14 +392,15 @@ impl Record {
         }
     }
 
-    /// The size of its large parts: outcomes and checkpoint.
+    /// The size of its large parts: outcomes, checkpoint and journal.
     #[must_use]
     pub fn payload_bytes(&self) -> usize {
         let own = match &self.state {
             State::Completed(completed) => completed.outcome.size_bytes(),
             state => state.checkpoint().map_or(0, Blob::len),
         };
-        own + self.conflicts().map_or(0, Conflicts::outcome_bytes)
+        own + self.flow.as_ref().map_or(0, |flow| flow.size_bytes())
+            + self.conflicts().map_or(0, Conflicts::outcome_bytes)
     }
 }
 

@@ -6,6 +6,7 @@
 
 use super::Record;
 use super::ancestry::{Ancestry, BRANCHES_MAX, Branch, Conflicts, Missed, RunDetail};
+use crate::view::StateKind;
 use bincode::de::{Decode, Decoder};
 use bincode::enc::{Encode, Encoder};
 use bincode::error::{DecodeError, EncodeError};
@@ -23,6 +24,8 @@ const MAY_GIVE_UP: u8 = 64;
 const HAS_MORE: u8 = 128;
 const MORE_IS_ROUTED: u8 = 1;
 const MORE_IS_DATED: u8 = 2;
+const MORE_HAS_FLOW: u8 = 4;
+const MORE_HAS_HOLDER: u8 = 8;
 
 // The last byte of an ancestry's fixed fields. Its lowest bit is the tag of an `Option`; format 4 has added the others.
 const HAS_CONFLICTS: u8 = 1;
@@ -59,12 +62,16 @@ impl Encode for Record {
             may_give_up,
             routed,
             too_old_at,
+            flow,
+            holder,
             state,
         } = self;
         (fingerprint, fields, incarnation, token, nonce, attempt).encode(encoder)?;
         (principal, first_trace, value, label, terms).encode(encoder)?;
-        let more =
-            (u8::from(routed.is_some()) * MORE_IS_ROUTED) | (u8::from(too_old_at.is_some()) * MORE_IS_DATED);
+        let more = (u8::from(routed.is_some()) * MORE_IS_ROUTED)
+            | (u8::from(too_old_at.is_some()) * MORE_IS_DATED)
+            | (u8::from(flow.is_some()) * MORE_HAS_FLOW)
+            | (u8::from(holder.is_some()) * MORE_HAS_HOLDER);
         let present = (u8::from(resolution.is_some()) * HAS_RESOLUTION)
             | (u8::from(exact.is_some()) * HAS_EXACT)
             | (u8::from(release_reason.is_some()) * HAS_RELEASE_REASON)
@@ -82,6 +89,8 @@ impl Encode for Record {
         encode_present(Some(&more).filter(|more| **more != 0), encoder)?;
         encode_present(routed.as_ref(), encoder)?;
         encode_present(too_old_at.as_ref(), encoder)?;
+        encode_present(flow.as_ref(), encoder)?;
+        encode_present(holder.as_ref(), encoder)?;
         state.encode(encoder)
     }
 }
@@ -98,7 +107,7 @@ impl<C> Decode<C> for Record {
         let imported = decode_present(present & HAS_IMPORTED, decoder)?;
 
         let more: Option<u8> = decode_present(present & HAS_MORE, decoder)?;
-        if more.is_some_and(|more| more == 0 || more > (MORE_IS_ROUTED | MORE_IS_DATED)) {
+        if more.is_some_and(|more| more == 0 || more >= 2 * MORE_HAS_HOLDER) {
             return Err(DecodeError::Other("unknown field of Record"));
         }
         let more = more.unwrap_or(0);
@@ -124,6 +133,8 @@ impl<C> Decode<C> for Record {
             may_give_up: present & MAY_GIVE_UP != 0,
             routed: decode_present(more & MORE_IS_ROUTED, decoder)?,
             too_old_at: decode_present(more & MORE_IS_DATED, decoder)?,
+            flow: decode_present(more & MORE_HAS_FLOW, decoder)?,
+            holder: decode_present(more & MORE_HAS_HOLDER, decoder)?,
             state: Decode::decode(decoder)?,
         })
     }
@@ -214,6 +225,21 @@ fn decode_branches<D: Decoder>(decoder: &mut D) -> Result<Box<[Branch]>, DecodeE
 }
 
 impl Record {
+    /// Whether it has a field that nodes before command format 5 cannot read.
+    #[must_use]
+    pub fn needs_format_5(&self) -> bool {
+        self.flow.is_some() || self.holder.is_some()
+    }
+
+    /// This record without those fields, for a region that runs the last release. An unfinished flow is a doubt there.
+    #[must_use]
+    pub fn in_format_4(self) -> Self {
+        let is_unfinished =
+            self.unfinished().is_some() || (self.has_steps() && self.state.kind() == StateKind::Claimed);
+        let record = if is_unfinished { self.wholly_in_doubt(self.state.since()) } else { self };
+        Self { flow: None, holder: None, ..record }
+    }
+
     /// Whether it has a field that nodes before command format 4 cannot read.
     #[must_use]
     pub fn needs_format_4(&self) -> bool {

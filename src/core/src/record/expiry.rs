@@ -23,13 +23,18 @@ impl Record {
     pub fn settle(&self, now: LogTime) -> Settled<'_> {
         match &self.state {
             State::Claimed(claimed) if claimed.deadline.has_passed_at(now) => {
-                let mut lapsed = self.with_state(self.lapse(claimed));
-                lapsed.may_give_up = self.may_give_up && matches!(lapsed.state, State::InDoubt(_));
+                let lapsed = self.lapsed(claimed);
                 let later = match lapsed.settle(now)? {
                     Cow::Borrowed(_) => None,
                     Cow::Owned(later) => Some(later),
                 };
                 Some(Cow::Owned(later.unwrap_or(lapsed)))
+            }
+            State::Open(open)
+                if let Some(end) = self.window_ends_at(open)
+                    && end.has_passed_at(now) =>
+            {
+                Some(Cow::Owned(self.wholly_in_doubt(end)))
             }
             _ if self.conflicts().is_some() => Some(Cow::Borrowed(self)),
             State::Open(open) if self.open_ends_at(open).has_passed_at(now) => None,
@@ -58,6 +63,7 @@ impl Record {
         let settled = self.settle(now)?;
         match &settled.state {
             State::Claimed(claimed) => Some(claimed.deadline),
+            State::Open(open) if settled.never_expires() => settled.window_ends_at(open),
             _ if settled.conflicts().is_some() || settled.is_erased_doubt() => None,
             State::Open(open) => {
                 let end = settled.open_ends_at(open);
@@ -70,11 +76,12 @@ impl Record {
     }
 
     /// The log time from which this record is absent if no command changes it; `None` if it never is, because it is or
-    /// will be in doubt, erased or not, or has a conflict.
+    /// will be in doubt, erased or not, has a conflict, or is an unfinished flow.
     #[must_use]
     pub fn absent_at(&self) -> Option<LogTime> {
         match &self.state {
-            _ if self.conflicts().is_some() || self.is_erased_doubt() => None,
+            _ if self.conflicts().is_some() || self.is_erased_doubt() || self.never_expires() => None,
+            State::Claimed(claimed) if self.flow.is_some() => self.lapsed(claimed).absent_at(),
             State::Claimed(claimed) => match self.lapse(claimed) {
                 State::Open(open) => Some(self.open_ends_at(&open)),
                 _ => None,
@@ -89,6 +96,7 @@ impl Record {
     /// This record in another state, to which the reason of a release does not apply, and which cannot be given up. Built
     /// field by field: a clone would copy the old state too.
     pub(crate) fn with_state(&self, state: State) -> Self {
+        let has_ended = matches!(state, State::Completed(_) | State::Spent(_));
         Self {
             fingerprint: self.fingerprint,
             fields: self.fields.clone(),
@@ -110,6 +118,8 @@ impl Record {
             may_give_up: false,
             routed: self.routed.clone(),
             too_old_at: self.too_old_at,
+            flow: self.flow.as_ref().and_then(|flow| flow.kept_in(&state)),
+            holder: if has_ended { None } else { self.holder.clone() },
             state,
         }
     }
@@ -142,10 +152,11 @@ impl Record {
         self.with_outcome(completed).with_spent(spent)
     }
 
-    /// Whether it is in doubt, or will be unless its holder ends it.
+    /// Whether it is in doubt or an unfinished flow, or will be unless its holder ends it.
     pub(crate) fn is_doubtful(&self) -> bool {
         match &self.state {
-            State::Claimed(claimed) => matches!(self.lapse(claimed), State::InDoubt(_)),
+            _ if self.unfinished().is_some() => true,
+            State::Claimed(claimed) => self.lapses_into_doubt(claimed),
             State::InDoubt(_) => true,
             State::Open(_) | State::Completed(_) | State::Spent(_) => false,
         }
@@ -161,15 +172,32 @@ impl Record {
         self.absent_at().unwrap_or_else(|| self.remembered_until(self.state.since()))
     }
 
-    /// The state of a claim after its deadline.
-    fn lapse(&self, claimed: &Claimed) -> State {
-        let in_doubt = match self.terms.on_lapse {
+    /// F11.
+    pub(crate) fn never_expires(&self) -> bool {
+        self.unfinished().is_some_and(|flow| !flow.expires())
+    }
+
+    /// This record just after the deadline of its claim.
+    pub(super) fn lapsed(&self, claimed: &Claimed) -> Self {
+        if let Some(flow) = &self.flow {
+            return self.lapsed_flow(flow, claimed, claimed.deadline);
+        }
+        let lapsed = self.with_state(self.lapse(claimed));
+        Self { may_give_up: self.may_give_up && matches!(lapsed.state, State::InDoubt(_)), ..lapsed }
+    }
+
+    pub(super) fn lapses_into_doubt(&self, claimed: &Claimed) -> bool {
+        match self.terms.on_lapse {
             OnLapse::TakeoverUnlessMarked => claimed.marked,
             OnLapse::AlwaysInDoubt => true,
             OnLapse::AlwaysTakeover => false,
-        };
+        }
+    }
+
+    /// The state of a claim without a flow after its deadline.
+    fn lapse(&self, claimed: &Claimed) -> State {
         let (since, checkpoint, marked) = (claimed.deadline, claimed.checkpoint.clone(), claimed.marked);
-        if in_doubt {
+        if self.lapses_into_doubt(claimed) {
             State::InDoubt(InDoubt { claimed_at: claimed.claimed_at, since, checkpoint, marked })
         } else {
             State::Open(Open { cause: OpenCause::Lapsed, since, checkpoint, marked })
@@ -180,6 +208,8 @@ impl Record {
     /// would be; a released or resolved one did not happen. Revisions may keep it longer.
     pub(crate) fn open_ends_at(&self, open: &Open) -> LogTime {
         let end = match open.cause {
+            _ if self.never_expires() => Spent::NEVER,
+            _ if self.unfinished().is_some() => self.remembered_until(open.since),
             OpenCause::Lapsed => self.remembered_until(open.since),
             OpenCause::Released | OpenCause::Vouched | OpenCause::Resolved => {
                 open.since.after(self.terms.abandoned_ms)
@@ -190,7 +220,8 @@ impl Record {
 
     /// When an open record loses its checkpoint, if it still has one.
     fn checkpoint_ends_at(&self, open: &Open) -> Option<LogTime> {
-        (!open.checkpoint.is_empty()).then(|| open.since.after(self.terms.abandoned_ms))
+        (!open.checkpoint.is_empty() && !self.never_expires())
+            .then(|| open.since.after(self.terms.abandoned_ms))
     }
 }
 

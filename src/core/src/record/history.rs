@@ -86,7 +86,9 @@ impl Record {
     /// released, or lapsed without the mark. Expiry must have been applied.
     pub(crate) fn is_void(&self) -> bool {
         match &self.state {
-            State::Open(_) => self.marked_lapse().is_none() && !self.is_uncertain(),
+            State::Open(_) => {
+                self.marked_lapse().is_none() && !self.is_uncertain() && self.unfinished().is_none()
+            }
             State::Completed(completed) => completed.outcome.class == OutcomeClass::Rejected,
             State::Spent(spent) => spent.class == Some(OutcomeClass::Rejected),
             State::Claimed(_) | State::InDoubt(_) => false,

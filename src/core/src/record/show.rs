@@ -28,7 +28,14 @@ impl Record {
     fn view_as_stored(&self, level: ViewLevel) -> View {
         let (until, marked, class) = match &self.state {
             State::Claimed(claimed) => (Some(claimed.deadline), claimed.marked, None),
-            State::Open(open) => (Some(self.open_ends_at(open)), open.marked, None),
+            State::Open(open) => {
+                let until = if self.never_expires() {
+                    self.window_ends_at(open)
+                } else {
+                    Some(self.open_ends_at(open))
+                };
+                (until, open.marked, None)
+            }
             State::InDoubt(doubt) => (None, doubt.marked, None),
             State::Completed(completed) => (Some(completed.expires_at), false, Some(completed.outcome.class)),
             State::Spent(_) if self.is_erased_doubt() => (None, false, None),
@@ -68,6 +75,8 @@ impl Record {
             first_trace: self.first_trace.clone(),
             value: self.value,
             resolution: self.resolution.clone(),
+            flow: self.flow_view(),
+            holder: self.holder.clone(),
         })
     }
 }
@@ -90,6 +99,13 @@ impl View {
                 }
             }
             ViewLevel::Outline => (self.class, self.detail) = (None, None),
+        }
+    }
+
+    /// Removes what a client of the last release cannot read.
+    pub fn drop_flow(&mut self) {
+        if let Some(detail) = &mut self.detail {
+            (detail.flow, detail.holder) = (None, None);
         }
     }
 

@@ -7,8 +7,8 @@ use super::ancestry::{Ancestry, Vector};
 use super::route::Side;
 use super::table::{Admission, Duty, RouteTable, ShardRoute};
 use super::verb::{RegionVerb, Store};
-use super::{branch, conflict, early, forget, gap, merge, order, partial_release};
-use crate::command::{Command, Verb};
+use super::{branch, conflict, early, flows, forget, gap, merge, order, partial_release};
+use crate::command::{Claim, Command, Verb};
 use crate::error::{ErrorCode, Refusal};
 use crate::fingerprint::{Fields, Fingerprint};
 use crate::formats::FormatRules;
@@ -140,9 +140,15 @@ fn serve(stored: Option<&Record>, command: &Command, site: Site<'_>) -> Transiti
         Verb::Claim(_) | Verb::Import(_) if is_at_ceiling(site) => {
             return unavailable("the shard's tokens have reached the ceiling of the route");
         }
+        Verb::Claim(Claim { flow: Some(_), .. }) if !site.rules().has_flows() => return flows::too_new(),
+        Verb::Step(step) => flows::step(step, command, found, site, decided),
+        Verb::ResolveFlow(verdict) => flows::resolve(verdict, command, found, site),
         Verb::Claim(claim) => match (decided(), found.and_then(Record::conflicts)) {
             (Transition { reply: Reply::Granted(_), change: Change::Put(_) }, Some(_)) => {
                 gap::unless_observed(claim, conflict::refusal())
+            }
+            (decided, _) if claim.flow.is_some() => {
+                flows::check_claim(decided, (claim, command), found, site)
             }
             (decided, _) => gap::check(decided, (claim, command), found, site),
         },
@@ -303,6 +309,8 @@ fn write_register(stored: Option<&Record>, store: &Store, at: At) -> Transition 
         may_give_up: false,
         routed: None,
         too_old_at: None,
+        flow: None,
+        holder: None,
         state: State::Completed(completed(&outcome, for_ever_ms, at.time)),
     };
     Transition::put(reply, record)

@@ -121,6 +121,8 @@ pub(super) fn placeholder(token: Token, now: LogTime) -> Record {
         may_give_up: false,
         routed: None,
         too_old_at: None,
+        flow: None,
+        holder: None,
         state: State::InDoubt(InDoubt {
             claimed_at: now,
             since: now,

@@ -13,7 +13,9 @@ impl ShardRoute {
         let record = if self.set_back_at.is_some() { self.of_copy(record)? } else { record };
 
         // Rule 19.
-        Some(if FormatRules::of(self.format).feeds_whole_records() { record } else { record.in_format_3() })
+        let rules = FormatRules::of(self.format);
+        let record = if rules.has_flows() { record } else { record.in_format_4() };
+        Some(if rules.feeds_whole_records() { record } else { record.in_format_3() })
     }
 
     /// Whether a feed's cursors name the term and the time of their entry (rule 19).

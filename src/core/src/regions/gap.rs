@@ -43,7 +43,7 @@ const REFUSAL_OF_UNDATED: &str = "records were lost, and nothing shows that this
 const REFUSAL_BY_OLD_MAP: &str = "records were lost, and the shard's leader does not have the map that says so. If this lasts, \
     run `hapax gap declare` again";
 pub(super) const DOUBT_REASON: &str = "it may have run in another region";
-const LOST_REASON: &str = "it may have run before a restore or a recovery";
+pub(super) const LOST_REASON: &str = "it may have run before a restore or a recovery";
 const QUEUED_REASON: &str = "it was queued longer ago than keys are remembered";
 
 /// How far the clock that made a key or an event may have been ahead at the end of a gap, ms.
@@ -276,7 +276,7 @@ fn take_over(granted: &Granted, record: &Record) -> Transition {
 
 /// Puts a lapsed claim in doubt under its own token, so that its holder can still complete; or else the record that the claim
 /// would be granted, as a placeholder.
-fn doubt(
+pub(super) fn doubt(
     (claim, granted): (&Claim, &Record),
     found: Option<&Record>,
     route: u64,
@@ -314,10 +314,14 @@ fn doubt(
     if lapse.is_none() {
         // The claim has held nothing, so its retry must not hear that its claim has ended.
         record.nonce = Nonce::try_from([u8::MAX; 16]).unwrap_or(record.nonce);
+        record.holder = last.and_then(|last| last.holder.clone());
     }
     record.release_reason = Reason::new(reason).ok();
     let (token, attempt, revision) = (record.token, record.attempt, record.revisions().map(|it| it.last));
-    Transition::put(Reply::InDoubt(InDoubtReply { token, attempt, since, checkpoint, revision }), record)
+    Transition::put(
+        Reply::InDoubt(InDoubtReply { token, attempt, since, checkpoint, revision, flow: None }),
+        record,
+    )
 }
 
 /// A holder that reports an unknown outcome, or the error of a revision, finds its claim in doubt already. From then on the

@@ -8,7 +8,7 @@ use super::ancestry::{Ancestry, Branch, Conflicts, Run};
 use super::apply::{Site, advance, unavailable};
 use super::table::Duty;
 use super::verb::Merge;
-use super::{branch, early, order};
+use super::{branch, early, flows, order};
 use crate::bytes::Blob;
 use crate::policy::OnLapse;
 use crate::record::{InDoubt, OpenCause, Record, State};
@@ -131,7 +131,10 @@ impl<'a> Version<'a> {
     fn may_have_run(&self, other: &Self) -> bool {
         match &self.record.state {
             _ if self.is_absent || self.only_doubts(other) => false,
-            State::Open(open) => open.cause == OpenCause::Lapsed,
+            State::Open(open) => {
+                open.cause == OpenCause::Lapsed
+                    || (self.record.unfinished().is_some() && !self.is_placeholder())
+            }
             State::InDoubt(_) => !self.is_placeholder(),
             State::Claimed(_) | State::Completed(_) | State::Spent(_) => true,
         }
@@ -252,6 +255,8 @@ fn merged(local: &Version<'_>, incoming: &Version<'_>, site: Site<'_>) -> (Recor
     if record.revisions().and_then(|it| it.current) != winner.record.revisions().and_then(|it| it.current) {
         ancestry.current = loser.ancestry.current;
     }
+    let has_run = !has_yielded && loser.may_have_run(winner);
+    let is_flow_in_doubt = has_run && flows::join(&mut record, loser.record, site.at.time);
     if loser.record.token == record.token && !has_yielded {
         record.may_give_up &= loser.record.may_give_up;
         // If the holder has moved its checkpoint in both regions, it has done so here last.
@@ -300,7 +305,10 @@ fn merged(local: &Version<'_>, incoming: &Version<'_>, site: Site<'_>) -> (Recor
         State::Claimed(_) | State::Open(_) => false,
     };
     ancestry.release_misses.take_if(|_| !matches!(record.state, State::Open(_)));
-    if loser.ancestry.needs_verdict && !has_yielded && record.state.checkpoint().is_some() {
+    if (loser.ancestry.needs_verdict || is_flow_in_doubt)
+        && !has_yielded
+        && record.state.checkpoint().is_some()
+    {
         record.routed = Some(Box::new(ancestry));
         record = record.needing_verdict(site.at.time);
         ancestry = record.ancestry().into_owned();

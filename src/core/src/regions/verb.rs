@@ -88,6 +88,7 @@ impl RegionVerb {
                 4
             }
             Self::SetRoutes(table) => table.routes.iter().map(|it| it.format).fold(super::FORMAT, u8::max),
+            Self::Merge(merge) if merge.record.needs_format_5() => crate::flow::FORMAT,
             Self::Merge(merge) if merge.record.needs_format_4() => 4,
             Self::SettleSeen(_) => 4,
             Self::Merge(_) | Self::Drop(_) | Self::Clear(_) | Self::Acknowledge(_) | Self::Store(_) => {

@@ -3,11 +3,14 @@
 //! The rows are tried in the order of the protocol's table. A grant changes the record, and a late retry renews the
 //! memory of a spent one; nothing else has an effect.
 
+use super::claim_flow;
 use crate::bytes::Blob;
 use crate::command::Claim;
 use crate::fingerprint::Fields;
+use crate::flow::Stopped;
 use crate::formats::FormatRules;
 use crate::forms::Forms;
+use crate::holder::Holder;
 use crate::missing_id;
 use crate::policy::Mode;
 use crate::record::{
@@ -31,6 +34,9 @@ pub(crate) fn apply(claim: &Claim, input: &VerbInput<'_>) -> Transition {
     if claim.terms.mode == Mode::Off {
         return Transition::keep(shadow(claim, None));
     }
+    if let Some(reply) = claim_flow::refuse_worker(claim, input) {
+        return Transition::keep(reply);
+    }
     let found = input.found.filter(|record| !gives_way(record, claim, input));
     let forgotten = || may_be_forgotten(claim, found, input).then_some(Reply::TooOld);
     // A key that has a record keeps it.
@@ -44,7 +50,11 @@ pub(crate) fn apply(claim: &Claim, input: &VerbInput<'_>) -> Transition {
             None => Transition::keep(reply),
         },
         Some(reply) => Transition::keep(reply),
-        None => grant(claim, found.filter(|record| is_retry(record, claim, input)), input),
+        None => {
+            let last = found.filter(|record| is_retry(record, claim, input));
+            let doubt = last.and_then(|last| claim_flow::end_window(claim, last, input));
+            doubt.unwrap_or_else(|| grant(claim, last, input))
+        }
     }
 }
 
@@ -52,7 +62,7 @@ pub(crate) fn apply(claim: &Claim, input: &VerbInput<'_>) -> Transition {
 /// may run. Revisions have a rule of their own.
 fn gives_way(record: &Record, claim: &Claim, input: &VerbInput<'_>) -> bool {
     let is_vouched = matches!(&record.state, State::Open(open) if open.cause == OpenCause::Vouched);
-    let is_plain = record.history.is_none() && claim.revision.is_none();
+    let is_plain = record.history.is_none() && claim.revision.is_none() && record.unfinished().is_none();
     let was_no_request = record.awaits_claim() && matches!(record.state, State::Open(_));
     was_no_request
         || (input.rules().takes_corrected_request()
@@ -77,7 +87,9 @@ fn current_revision(record: &Record) -> Option<u64> {
 
 /// Whether the claim is for the record's request. Before format 3 only the fingerprint counts, byte for byte.
 pub(crate) fn is_same_request(record: &Record, claim: &Claim, format: u8) -> bool {
-    if matches!(record.imported, Some(Matching::Unknown | Matching::Any)) {
+    if matches!(record.imported, Some(Matching::Unknown | Matching::Any))
+        || claim.flow.is_some_and(|it| it.takes_request)
+    {
         true
     } else if FormatRules::of(format).compares_types() && record.fields.has_other_types(&claim.fields) {
         false
@@ -132,6 +144,7 @@ pub(crate) fn shadow(claim: &Claim, shadow_of: Option<Reply>) -> Reply {
         shadow_of: shadow_of.map(Box::new),
         previous: None,
         marked: false,
+        flow: None,
     })
 }
 
@@ -142,7 +155,7 @@ fn answer(claim: &Claim, found: Option<&Record>, input: &VerbInput<'_>) -> Optio
     }
     let record = found?;
     if let (State::InDoubt(doubt), true) = (&record.state, record.awaits_claim()) {
-        return Some(in_doubt(record, doubt, Blob::default()));
+        return Some(in_doubt(record, doubt, Blob::default(), None));
     }
     if is_retry(record, claim, input) {
         return answer_retry(claim, record, input);
@@ -170,8 +183,10 @@ fn answer_revision(
     match &record.state {
         _ if Some(revision) <= current => Some(superseded),
         State::Claimed(claimed) => Some(in_flight(record, claimed, input)),
+        // F11.
+        State::Open(_) if record.unfinished().is_some() => Some(unfinished(record, None, input)),
         // The checkpoint belongs to the other request.
-        State::InDoubt(doubt) => Some(in_doubt(record, doubt, Blob::default())),
+        State::InDoubt(doubt) => Some(in_doubt(record, doubt, Blob::default(), None)),
         _ if kept.supersede(revision) || (revision < kept.last && !record.is_void()) => Some(superseded),
         _ => {
             let unexpected =
@@ -191,13 +206,18 @@ fn answer_retry(claim: &Claim, record: &Record, input: &VerbInput<'_>) -> Option
             Some(if own { recover(record, claimed, input) } else { in_flight(record, claimed, input) })
         }
         State::Open(open) if record.nonce == claim.nonce => Some(Reply::Ended(ended(open))),
+        State::Open(_) if let Some(flow) = record.unfinished() => {
+            (!claim_flow::has_form_of(claim, flow)).then(|| unfinished(record, None, input))
+        }
         // An import may have brought a later revision since the last attempt.
         State::Open(_) => {
             let overtaken = record.revisions().filter(|kept| kept.supersede(kept.last));
             overtaken.map(|kept| Reply::Superseded(Superseded { current: kept.current }))
         }
-        State::InDoubt(doubt) if is_unchecked => Some(in_doubt(record, doubt, Blob::default())),
-        State::InDoubt(doubt) => Some(in_doubt(record, doubt, doubt.checkpoint.clone())),
+        State::InDoubt(doubt) if is_unchecked => Some(in_doubt(record, doubt, Blob::default(), None)),
+        State::InDoubt(doubt) => {
+            Some(in_doubt(record, doubt, doubt.checkpoint.clone(), claim.flow.and_then(|_| record.stopped())))
+        }
         State::Completed(it) if is_unchecked => {
             Some(Reply::Spent(SpentReply { class: Some(it.outcome.class), completed_at: it.completed_at }))
         }
@@ -257,6 +277,7 @@ fn recover(record: &Record, claimed: &Claimed, input: &VerbInput<'_>) -> Reply {
         shadow_of: None,
         previous: current_revision(record),
         marked: claimed.marked && input.rules().marks_within_claim(),
+        flow: claim_flow::grant_of(record),
     })
 }
 
@@ -267,6 +288,19 @@ fn in_flight(record: &Record, claimed: &Claimed, input: &VerbInput<'_>) -> Reply
         lease_left_ms,
         retry_after_ms: lease_left_ms.min(RETRY_AFTER_MAX_MS),
         revision: last_revision(record),
+        flow: None,
+    })
+}
+
+/// The reply about an unfinished flow without a holder.
+pub(super) fn unfinished(record: &Record, flow: Option<Box<Stopped>>, input: &VerbInput<'_>) -> Reply {
+    let due_in_ms = record.standstill().and_then(|it| it.due_at).map_or(0, |due| due.left_at(input.now()));
+    Reply::InFlight(InFlight {
+        attempt: record.attempt,
+        lease_left_ms: 0,
+        retry_after_ms: if flow.is_some() { due_in_ms.max(RETRY_AFTER_MAX_MS) } else { RETRY_AFTER_MAX_MS },
+        revision: last_revision(record),
+        flow,
     })
 }
 
@@ -277,13 +311,19 @@ fn ended(open: &Open) -> Ended {
     }
 }
 
-fn in_doubt(record: &Record, doubt: &InDoubt, checkpoint: Blob) -> Reply {
+pub(super) fn in_doubt(
+    record: &Record,
+    doubt: &InDoubt,
+    checkpoint: Blob,
+    flow: Option<Box<Stopped>>,
+) -> Reply {
     Reply::InDoubt(InDoubtReply {
         token: record.token,
         attempt: record.attempt,
         since: doubt.since,
         checkpoint,
         revision: last_revision(record),
+        flow,
     })
 }
 
@@ -313,7 +353,7 @@ fn grant(claim: &Claim, last: Option<&Record>, input: &VerbInput<'_>) -> Transit
     };
     // The holder of a takeover first looks at what earlier attempts left, and must be free to go without a trace.
     let marked = claim.mark && last.is_none();
-    let granted = Granted {
+    let mut granted = Granted {
         token,
         attempt: last.map_or(1, |record| record.attempt.saturating_add(1)),
         lease_ms,
@@ -325,6 +365,7 @@ fn grant(claim: &Claim, last: Option<&Record>, input: &VerbInput<'_>) -> Transit
         shadow_of: None,
         previous: input.found.and_then(current_revision),
         marked,
+        flow: None,
     };
     let claimed = Claimed {
         claimed_at: now,
@@ -345,7 +386,8 @@ fn grant(claim: &Claim, last: Option<&Record>, input: &VerbInput<'_>) -> Transit
     let queued = claim.dated.and_then(crate::Dated::queued).filter(|_| input.rules().dates_by_queue());
     let first_sent =
         claim.first_sent.filter(|_| input.rules().remembers_dated_claims()).max(queued).map(plausible);
-    let record = Record {
+    let holder = claim.holder.clone().filter(|_| input.rules().has_flows());
+    let mut record = Record {
         fingerprint: claim.fingerprint,
         fields,
         incarnation: last.map_or(token, |record| record.incarnation),
@@ -368,8 +410,20 @@ fn grant(claim: &Claim, last: Option<&Record>, input: &VerbInput<'_>) -> Transit
         too_old_at: first_sent
             .map(|sent| too_old_at(claim, sent))
             .max(last.and_then(|record| record.too_old_at)),
+        flow: claim_flow::granted(claim, last, input),
+        holder: holder.map(|name| Box::new(Holder { name, granted_at: now })),
         state: State::Claimed(claimed),
     };
+
+    // The rows of its transactions have the first request's fingerprint, and a worker states nothing of the request.
+    if let Some(last) = last.filter(|last| last.unfinished().is_some()) {
+        (record.fingerprint, record.fields, record.exact) =
+            (last.fingerprint, last.fields.clone(), last.exact);
+        (record.value, record.label) =
+            (record.value.or(last.value), record.label.or_else(|| last.label.clone()));
+        record.terms.memory_ms = record.terms.memory_ms.max(last.terms.memory_ms);
+    }
+    granted.flow = claim_flow::grant_of(&record);
     Transition::put(Reply::Granted(granted), record)
 }
 

@@ -23,6 +23,10 @@ pub(crate) fn apply(complete: &Complete, input: &VerbInput<'_>) -> Transition {
             let kept = input.found.and_then(|record| record.success_of(complete.token));
             return Transition::keep(kept.map_or(Reply::Fenced, |digest| compare(complete, Some(digest))));
         }
+        // F7, F10: only the verb step shows that the holder has passed all steps.
+        Owner::Own(record) if record.has_steps() => {
+            return super::step::invalid("token", "its claim is a flow, which only its own code completes");
+        }
         Owner::Own(record) => record,
     };
     match &record.state {
@@ -56,7 +60,12 @@ pub(crate) fn completed(outcome: &Outcome, retention_ms: u64, now: LogTime) -> C
     }
 }
 
-fn keep_outcome(complete: &Complete, record: &Record, input: &VerbInput<'_>, late: bool) -> Transition {
+pub(super) fn keep_outcome(
+    complete: &Complete,
+    record: &Record,
+    input: &VerbInput<'_>,
+    late: bool,
+) -> Transition {
     if leaves_doubt(record, &complete.outcome) {
         return leave_in_doubt(record, input, late);
     }

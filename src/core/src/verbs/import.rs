@@ -47,6 +47,10 @@ fn decide(imported: &Record, input: &VerbInput<'_>) -> Transition {
     let Some(found) = input.found else {
         return Transition::put(Reply::Imported(new.state.kind()), new.into_owned());
     };
+    if let Some(transition) = meet_flow(&new, found, input) {
+        return transition;
+    }
+
     // A result is compared even if its retention is over.
     let (is_replaced, same) =
         (replaces(&new, found) || answers_gap(&new, found, input), is_same(&brought, found));
@@ -67,6 +71,32 @@ fn decide(imported: &Record, input: &VerbInput<'_>) -> Transition {
         Reply::Exists(Exists { state: found.state.kind(), same })
     };
     if is_changed { Transition::put(reply, record) } else { Transition::keep(reply) }
+}
+
+/// An unfinished flow gives way only to its own outcome (F11). If its request may have gone further elsewhere, it is in doubt as a
+/// whole (F12).
+fn meet_flow(new: &Record, found: &Record, input: &VerbInput<'_>) -> Option<Transition> {
+    let ours = found.unfinished()?;
+    let is_own = order(new, found) == Some(Ordering::Equal);
+    if is_own && matches!(new.state, State::Completed(_) | State::Spent(_)) {
+        return None;
+    }
+
+    let same = order(new, found) == Some(Ordering::Less) || (is_own && requests_agree(new, found));
+    let longer = new.flow.as_ref().filter(|it| it.form == ours.form && it.steps.len() > ours.steps.len());
+    let may_have_run = matches!(new.state, State::InDoubt(_)) || new.unfinished().is_some();
+    let is_known = found.imported.is_some() || (found.is_wholly_in_doubt() && !found.is_only_suspect());
+    let is_news = is_own && same && may_have_run && (longer.is_some() || !is_known);
+    if !is_news || matches!(found.state, State::Claimed(_)) {
+        return Some(Transition::keep(Reply::Exists(Exists { state: found.state.kind(), same })));
+    }
+
+    let mut record = found.wholly_in_doubt(input.now());
+    if let Some(theirs) = new.flow.as_ref().filter(|_| new.has_steps() && found.has_steps()) {
+        record.flow = Some(Box::new(ours.joined(theirs, input.now())));
+    }
+    record.routed.iter_mut().flat_map(|it| &mut it.suspect).for_each(|suspect| suspect.route = 0);
+    Some(Transition::put(Reply::Imported(record.state.kind()), record))
 }
 
 /// Gives an imported record the memory of an equal one, if that is longer. With revisions, `kept_until` does this.
@@ -110,7 +140,7 @@ fn order(new: &Record, found: &Record) -> Option<Ordering> {
 fn replaces(new: &Record, found: &Record) -> bool {
     let is_imported = found.imported.is_some();
     let has_outcome = matches!(new.state, State::Completed(_) | State::Spent(_));
-    let is_doubt = matches!(new.state, State::InDoubt(_));
+    let is_doubt = matches!(new.state, State::InDoubt(_)) || new.unfinished().is_some();
     match (order(new, found), &found.state) {
         (_, State::Claimed(_)) => false,
         (Some(Ordering::Greater), State::InDoubt(_)) => is_imported,

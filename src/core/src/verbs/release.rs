@@ -6,11 +6,12 @@
 
 use crate::bytes::Blob;
 use crate::command::Release;
+use crate::flow::{Flow, Form, Stop};
 use crate::formats::FormatRules;
 use crate::record::{Claimed, InDoubt, Open, OpenCause, Prior, Record, State};
 use crate::reply::Reply;
-use crate::transition::{Transition, VerbInput};
-use crate::verbs::Owner;
+use crate::transition::{Change, Transition, VerbInput};
+use crate::verbs::{Owner, step};
 
 pub(crate) fn apply(release: &Release, input: &VerbInput<'_>) -> Transition {
     let record = match input.owner(release.token) {
@@ -18,6 +19,36 @@ pub(crate) fn apply(release: &Release, input: &VerbInput<'_>) -> Transition {
         Owner::Absent | Owner::Other => return Transition::keep(Reply::Fenced),
         Owner::Own(record) => record,
     };
+    match record.unfinished() {
+        None => self::release(release, record, input),
+        // F4.
+        Some(flow)
+            if flow.form == Form::OneStep && flow.open_step().is_some_and(|(_, it)| !it.is_repeated) =>
+        {
+            match self::release(release, &Record { flow: None, ..record.clone() }, input) {
+                Transition { change: Change::Keep, .. } => Transition::keep(Reply::Released),
+                released => released,
+            }
+        }
+        Some(flow) => leave_unfinished(release, record, flow, input),
+    }
+}
+
+/// Ends the claim of a flow, and closes no step.
+fn leave_unfinished(release: &Release, record: &Record, flow: &Flow, input: &VerbInput<'_>) -> Transition {
+    let record = match &record.state {
+        State::Claimed(claimed) if claimed.marked => record.lapsed_flow(flow, claimed, input.now()),
+        State::Claimed(_) => {
+            let why = Stop { reason: release.reason.clone().unwrap_or_default(), is_blocked: false };
+            step::stopped(record, flow.clone(), why, input)
+        }
+        _ => return Transition::keep(Reply::Released),
+    };
+    Transition::put(Reply::Released, record)
+}
+
+/// Releases the holder's own record, which has no unfinished flow.
+pub(super) fn release(release: &Release, record: &Record, input: &VerbInput<'_>) -> Transition {
     let open = |cause: OpenCause, checkpoint: &Blob, marked: bool| {
         let open = Open { cause, since: input.now(), checkpoint: checkpoint.clone(), marked };
         released(record, State::Open(open), release, input)
@@ -59,6 +90,9 @@ pub(crate) fn apply_unknown(release: &Release, input: &VerbInput<'_>) -> Transit
         Owner::Absent | Owner::Other => return Transition::keep(Reply::Fenced),
         Owner::Own(record) => record,
     };
+    if let Some(flow) = record.unfinished() {
+        return leave_unfinished(release, record, flow, input);
+    }
     let (claimed_at, checkpoint) = match &record.state {
         State::Claimed(claimed) => (claimed.claimed_at, &claimed.checkpoint),
         State::Open(open) => match open.cause {

@@ -33,6 +33,12 @@ pub(crate) fn apply(resolve: &Resolve, input: &VerbInput<'_>) -> Transition {
                 _ => return Transition::keep(Reply::NotInDoubt),
             }
         }
+        State::InDoubt(_) if record.has_steps() => {
+            return super::step::invalid(
+                "step",
+                "missing: a verdict on a flow names its step, or is about the whole flow",
+            );
+        }
         State::InDoubt(doubt) => decided(&resolve.verdict, doubt, input),
         State::Open(_) | State::Completed(_) | State::Spent(_) => {
             let Some(last) = own_resolution(resolve, record) else {

@@ -14,17 +14,22 @@ use bincode::error::{DecodeError, EncodeError};
 const IS_MARKED: u8 = 1;
 const HAS_REVISIONS: u8 = 2;
 const IS_IMPORTED: u8 = 4;
+/// Flow and holder follow last.
+const HAS_MORE: u8 = 8;
 
 impl Encode for View {
     fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
         let Self { state, token, attempt, since, until, marked, class, detail, revisions, imported } = self;
-        let flags = (u8::from(*marked) * IS_MARKED)
+        let more = detail.as_ref().map(|it| (&it.flow, &it.holder)).filter(|more| *more != (&None, &None));
+        let flags = (u8::from(more.is_some()) * HAS_MORE)
+            | (u8::from(*marked) * IS_MARKED)
             | (u8::from(revisions.is_some()) * HAS_REVISIONS)
             | (u8::from(*imported) * IS_IMPORTED);
         (state, token, attempt, since, until, flags, class).encode(encoder)?;
         u8::from(detail.is_some()).encode(encoder)?;
         detail.as_ref().map_or(Ok(()), |detail| encode_detail(detail, encoder))?;
-        revisions.map_or(Ok(()), |revisions| revisions.encode(encoder))
+        revisions.map_or(Ok(()), |revisions| revisions.encode(encoder))?;
+        more.map_or(Ok(()), |more| more.encode(encoder))
     }
 }
 
@@ -32,12 +37,18 @@ impl<C> Decode<C> for View {
     fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
         let (state, token, attempt, since, until) = Decode::decode(decoder)?;
         let flags = u8::decode(decoder)?;
-        if flags & !(IS_MARKED | HAS_REVISIONS | IS_IMPORTED) != 0 {
+        if flags & !(IS_MARKED | HAS_REVISIONS | IS_IMPORTED | HAS_MORE) != 0 {
             return Err(DecodeError::Other("unknown field of View"));
         }
         let (class, has_detail): (_, bool) = Decode::decode(decoder)?;
-        let detail = has_detail.then(|| decode_detail(state, decoder)).transpose()?;
+        let mut detail = has_detail.then(|| decode_detail(state, decoder)).transpose()?;
         let revisions = (flags & HAS_REVISIONS != 0).then(|| Decode::decode(decoder)).transpose()?;
+        if flags & HAS_MORE != 0 {
+            let more: (Option<_>, Option<_>) = Decode::decode(decoder)?;
+            let detail =
+                detail.as_mut().filter(|_| more != (None, None)).ok_or(DecodeError::Other("flow"))?;
+            (detail.flow, detail.holder) = more;
+        }
         let (marked, imported) = (flags & IS_MARKED != 0, flags & IS_IMPORTED != 0);
         Ok(Self { state, token, attempt, since, until, marked, class, detail, revisions, imported })
     }
@@ -46,7 +57,8 @@ impl<C> Decode<C> for View {
 bincode::impl_borrow_decode!(View);
 
 fn encode_detail<E: Encoder>(detail: &ViewDetail, encoder: &mut E) -> Result<(), EncodeError> {
-    let ViewDetail { outcome, release_reason, checkpoint, label, first_trace, value, resolution } = detail;
+    let ViewDetail { outcome, release_reason, checkpoint, label, first_trace, value, resolution, .. } =
+        detail;
     debug_assert!(outcome.is_none() || release_reason.is_none(), "the two share their bytes");
     let carrier = release_reason.as_ref().map(|reason| Outcome {
         class: OutcomeClass::Error,
@@ -62,7 +74,17 @@ fn decode_detail<D: Decoder>(state: StateKind, decoder: &mut D) -> Result<ViewDe
     outcome.take_if(|_| release_reason.is_some());
 
     let (checkpoint, label, first_trace, value, resolution) = Decode::decode(decoder)?;
-    Ok(ViewDetail { outcome, release_reason, checkpoint, label, first_trace, value, resolution })
+    Ok(ViewDetail {
+        outcome,
+        release_reason,
+        checkpoint,
+        label,
+        first_trace,
+        value,
+        resolution,
+        flow: None,
+        holder: None,
+    })
 }
 
 fn carried_reason(carrier: &Outcome) -> Option<Reason> {

@@ -137,8 +137,13 @@ fn the_same_nonce_of_another_principal_is_another_call() {
 fn a_running_claim_is_in_flight_until_the_very_deadline() {
     let mut world = World::new();
     world.grant(1000, &claim(1));
-    let in_flight =
-        |lease_left_ms| InFlight { attempt: 1, lease_left_ms, retry_after_ms: lease_left_ms, revision: None };
+    let in_flight = |lease_left_ms| InFlight {
+        attempt: 1,
+        lease_left_ms,
+        retry_after_ms: lease_left_ms,
+        revision: None,
+        flow: None,
+    };
     assert_eq!(world.step(1020, &claim(2)), (Reply::InFlight(in_flight(80)), false));
     assert_eq!(world.step(1099, &claim(2)), (Reply::InFlight(in_flight(1)), false));
     assert_eq!(granted(&world.run(1100, &claim(2))).attempt, 2);

@@ -20,6 +20,7 @@ fn a_holder_that_does_not_know_leaves_the_key_in_doubt_at_once_under_every_polic
             since: LogTime(1020),
             checkpoint: Blob::from("asked the bank"),
             revision: None,
+            flow: None,
         };
         for (n, time) in [(1, 1021), (2, 1021), (2, 1100), (2, 1 << 40)] {
             assert_eq!(world.step(time, &claim(n)), (Reply::InDoubt(doubt.clone()), false), "{on_lapse:?}");

@@ -11,6 +11,7 @@ mod doubt;
 mod entries;
 mod events;
 mod exact_form;
+mod flows;
 mod forget_table;
 mod golden;
 mod history;

@@ -81,7 +81,13 @@ fn what_is_left_of_a_lease_is_counted_from_the_stamp() {
     let reply = read_verb(staged.world.record(), &claim(2), between(1030, 1060)).unwrap();
     assert_eq!(
         reply,
-        Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 40, retry_after_ms: 40, revision: None })
+        Reply::InFlight(InFlight {
+            attempt: 1,
+            lease_left_ms: 40,
+            retry_after_ms: 40,
+            revision: None,
+            flow: None,
+        })
     );
     let reply = read_verb(staged.world.record(), &claim(1), between(1030, 1060)).unwrap();
     assert_eq!(granted(&reply).lease_left_ms, 40);
@@ -103,7 +109,13 @@ fn a_stamp_behind_the_applied_time_counts_as_the_applied_time() {
     let reply = read_verb(staged.world.record(), &claim(2), between(1060, 1030)).unwrap();
     assert_eq!(
         reply,
-        Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 40, retry_after_ms: 40, revision: None })
+        Reply::InFlight(InFlight {
+            attempt: 1,
+            lease_left_ms: 40,
+            retry_after_ms: 40,
+            revision: None,
+            flow: None,
+        })
     );
 }
 

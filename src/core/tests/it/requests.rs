@@ -63,6 +63,8 @@ pub(crate) fn claim_ask() -> ClaimAsk {
         resumable: false,
         dated: None,
         is_lasting: false,
+        flow: None,
+        holder: None,
     }
 }
 

@@ -244,6 +244,8 @@ impl Script {
             },
             lacks_id: false,
             gaps: None,
+            flow: None,
+            holder: None,
         })
     }
 

@@ -181,6 +181,8 @@ pub(crate) fn claim_with(n: u8, with: impl FnOnce(&mut Claim)) -> Command {
         dated: None,
         lacks_id: false,
         gaps: None,
+        flow: None,
+        holder: None,
     };
     with(&mut claim);
     command(Verb::Claim(claim))

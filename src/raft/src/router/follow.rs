@@ -175,6 +175,8 @@ mod tests {
             resumable: true,
             dated: None,
             is_lasting: false,
+            flow: None,
+            holder: None,
         });
 
         let mut request = Request { not_after, ask };

@@ -8,9 +8,8 @@ use super::{Turn, no_leader};
 use crate::base::call::Call;
 use crate::shard::serve::list::{PAGE_BYTES_MAX, portable_bytes, size_bytes};
 use futures_util::future::join_all;
-use hapax_core::request::ExportAsk;
 use hapax_core::split::{Slice, is_moved};
-use hapax_core::{Address, Answer, Ask, Reply, limits};
+use hapax_core::{Address, Answer, Reply, limits};
 use tokio::time::sleep;
 
 /// The shards that are asked at once. It bounds the memory for their pages.
@@ -58,7 +57,7 @@ impl Proxy {
 
     async fn page(&self, call: &Call, slice: Slice, limit: u32) -> Answer {
         let mut request = call.request.clone();
-        if let Ask::List(list) | Ask::Export(ExportAsk { list, .. }) = &mut request.ask {
+        if let Some(list) = request.ask.range_mut() {
             list.shard = slice.to_number();
             list.limit = limit;
         }

@@ -314,6 +314,7 @@ impl Router {
                 (Work::Get { address, fingerprint, reads }, wait_ms)
             }
             Ok(Prepared::List(ask)) => (Work::List(Box::new(RangeRead::List(ask))), 0),
+            Ok(Prepared::Flows(ask, owner)) => (Work::List(Box::new(RangeRead::Flows(ask, owner))), 0),
             Ok(Prepared::Export(ask)) => (Work::List(Box::new(RangeRead::Export(ask))), 0),
             Ok(Prepared::Answer(reply)) => {
                 self.answer_now(caller, shard, &call, reply);
@@ -338,8 +339,12 @@ impl Router {
         (policies, known): (&Arc<ActivePolicies>, &KnownHistory),
     ) {
         let replica = || self.replicas.of(shard);
+        let wall = || WallTime(self.context().env.clock.wall_ms());
         match &mut command.verb {
+            Verb::Step(step) => step.wall = wall(),
             Verb::Claim(claim) => {
+                claim.flow.iter_mut().for_each(|flow| flow.wall = wall());
+
                 let address = &command.address;
                 claim.gaps = replica().and_then(|it| it.state().known_gaps(address)).map(|gaps| {
                     let retention_max_ms =
@@ -352,7 +357,7 @@ impl Router {
                     let end = queued.after(claim.terms.retention_success_ms).after(claim.terms.memory_ms);
                     let end =
                         known.forgotten_at(&command.address, *queued, policies).map_or(end, |it| it.min(end));
-                    if end.as_wall_time().has_passed_at(WallTime(self.context().env.clock.wall_ms())) {
+                    if end.as_wall_time().has_passed_at(wall()) {
                         *queued = LogTime::ZERO;
                     }
                 }

@@ -1,6 +1,7 @@
 //! Decides which calls the audit log records, and which of them wait for their line.
 
 use super::Audit;
+use hapax_core::flow::{FlowAsk, FlowsAsk};
 use hapax_core::{Ask, Grants, Role};
 
 /// Whether a call is logged, and whether it waits for that.
@@ -18,15 +19,20 @@ impl Audit {
     /// How this call is logged.
     pub(crate) fn care(&self, grants: Grants<'_>, ask: &Ask) -> Care {
         // The most common calls need no check of roles.
-        let is_everyday = matches!(
-            ask,
-            Ask::Claim(_)
-                | Ask::Renew(_)
-                | Ask::Complete(_)
-                | Ask::Release(_)
-                | Ask::ReleaseUnknown(_)
-                | Ask::GiveUp(_)
-        );
+        let takes_flow = matches!(ask, Ask::Claim(claim) if matches!(claim.flow, Some(FlowAsk::Resume(_))));
+        let may_read_others = takes_flow && matches!(grants, Grants::Of(_));
+        let is_everyday = !may_read_others
+            && matches!(
+                ask,
+                Ask::Claim(_)
+                    | Ask::Step(_)
+                    | Ask::Flows(FlowsAsk { only_due: true, .. })
+                    | Ask::Renew(_)
+                    | Ask::Complete(_)
+                    | Ask::Release(_)
+                    | Ask::ReleaseUnknown(_)
+                    | Ask::GiveUp(_)
+            );
         // Without security there are no roles, and only a `get` is a verb that a caller would have.
         let needs_role =
             |role| role > Role::Caller || (matches!(grants, Grants::All) && !matches!(ask, Ask::Get(_)));

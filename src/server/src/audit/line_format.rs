@@ -2,6 +2,7 @@
 
 use crate::text::sha256;
 use hapax_core::command::ForgetMode;
+use hapax_core::flow::{FlowsAsk, Next};
 use hapax_core::request::{ExportAsk, ImportAsk};
 use hapax_core::{Ask, Outcome, Payload, Principal, Reason, Refusal, Reply, Token};
 use hapax_raft::base::call::Origin;
@@ -257,6 +258,20 @@ impl Entry {
                 self.result_sha256 = ask.outcome.as_ref().map(result);
             }
             Ask::ResolveSeen(ask) => return self.about(&Ask::Resolve(ask.resolve.clone())),
+            Ask::ResolveFlow(ask) => {
+                self = self.about(&Ask::Resolve(ask.resolve.clone()));
+                let subject = ask
+                    .step
+                    .as_ref()
+                    .map_or_else(|| "the whole flow".to_owned(), |name| format!("step {name}"));
+                self.reason = Some(format!("{subject}: {}", ask.resolve.reason));
+            }
+            Ask::Step(ask) => {
+                self.token = number(&ask.call.token);
+                if let Next::Complete(finish) = &ask.call.next {
+                    self.result_sha256 = Some(result(&finish.outcome));
+                }
+            }
             Ask::Correct(ask) => {
                 (self.token, self.reason) = (number(&ask.token), text(&ask.reason));
                 (self.what, self.result_sha256) = (Some("correct"), Some(result(&ask.outcome)));
@@ -266,7 +281,9 @@ impl Entry {
                 self.what = Some(if ask.mode == ForgetMode::Erase { "erase" } else { "reset" });
                 self.force = ask.force;
             }
-            Ask::List(ask) | Ask::Export(ExportAsk { list: ask, .. }) => {
+            Ask::List(ask)
+            | Ask::Export(ExportAsk { list: ask, .. })
+            | Ask::Flows(FlowsAsk { list: ask, .. }) => {
                 self.tenant = Some(ask.tenants.top().map_or("*", |top| top.as_str()).to_owned());
                 self.operation = ask.operation.as_ref().map(|operation| operation.as_str().to_owned());
             }

@@ -8,6 +8,7 @@ pub use questions::Watches;
 
 use crate::telemetry::report::Question;
 use hapax_cluster::backup::export::Export;
+use hapax_core::flow::StepReply;
 use hapax_core::{Answer, Ask, Blob, ErrorCode, Refusal, Reply, TraceParent};
 use hapax_raft::base::call::{Call, Caller};
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
@@ -104,6 +105,11 @@ pub(crate) fn payload_bytes(answer: &Answer) -> usize {
             it.rows.iter().map(row_bytes).sum()
         }
         Reply::Granted(it) => it.checkpoint.as_ref().map_or(0, hapax_core::Blob::len),
+        Reply::Step(it) => match &**it {
+            StepReply::Replay(outcome) => outcome.size_bytes(),
+            StepReply::Arguments(arguments) => arguments.len(),
+            StepReply::Run(_) | StepReply::LookUp(_) | StepReply::Fail(_) => 0,
+        },
         Reply::InDoubt(it) => it.checkpoint.len(),
         _ => 0,
     }

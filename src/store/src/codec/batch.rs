@@ -60,7 +60,17 @@ fn variable_bytes(command: &Command) -> usize {
             let trace = claim.trace.as_ref().map_or(0, |trace| trace.as_str().len());
             let fields = claim.fields.entries().iter().map(|field| field.name.len() + field.digest.len() + 2);
             let gaps = claim.gaps.as_ref().map_or(0, encoded_bytes);
-            label + trace + gaps + fields.sum::<usize>() + claim.revision.map_or(0, |_| REVISION_BYTES_MAX)
+            let flow = if claim.holder.is_some() || claim.flow.is_some() {
+                encoded_bytes(&(&claim.holder, claim.flow))
+            } else {
+                0
+            };
+            label
+                + trace
+                + flow
+                + gaps
+                + fields.sum::<usize>()
+                + claim.revision.map_or(0, |_| REVISION_BYTES_MAX)
         }
         Verb::Renew(renew) => renew.checkpoint.as_ref().map_or(0, Blob::len),
         Verb::Complete(complete) => outcome_bytes(&complete.outcome),
@@ -74,6 +84,8 @@ fn variable_bytes(command: &Command) -> usize {
         Verb::Import(import) => import_bytes(import),
         Verb::GiveUp(_) | Verb::Protect(_) => 0,
         Verb::ResolveSeen(verdict) => encoded_bytes(verdict),
+        Verb::Step(step) => encoded_bytes(step),
+        Verb::ResolveFlow(verdict) => encoded_bytes(verdict),
         Verb::Split(verb) => encoded_bytes(verb),
         Verb::Region(RegionVerb::Merge(merge)) => encoded_bytes(&merge.record),
         Verb::Region(RegionVerb::SetRoutes(table)) => encoded_bytes(table),
@@ -97,7 +109,11 @@ fn import_bytes(Import { record, .. }: &Import) -> usize {
         State::Claimed(_) | State::Open(_) | State::Spent(_) => 0,
     };
     let label = record.label.as_ref().map_or(0, |label| label.as_str().len());
-    IMPORT_BYTES_MAX + record.principal.as_str().len() + label + payload
+    IMPORT_BYTES_MAX
+        + record.principal.as_str().len()
+        + label
+        + payload
+        + record.flow.as_ref().map_or(0, encoded_bytes)
 }
 
 /// For each header, [`Metadata::size_bytes`](hapax_core::Metadata::size_bytes) includes something for the two length

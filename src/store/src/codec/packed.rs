@@ -137,6 +137,8 @@ pub(super) fn decode(bytes: &[u8]) -> Option<Record> {
         imported: reader.field(HAS_IMPORTED)?,
         routed: reader.field(HAS_ANCESTRY)?,
         too_old_at: reader.field(HAS_TOO_OLD_AT)?,
+        flow: None,
+        holder: None,
         is_protected: reader.has(IS_PROTECTED),
         may_give_up: reader.has(MAY_GIVE_UP),
         state: reader.state(end, &terms)?,
@@ -224,6 +226,9 @@ impl Packer<'_> {
             attempt: _,
             terms: _,
             state: _,
+            // A record that has ended has neither.
+            flow: _,
+            holder: _,
             principal,
             fields,
             first_trace,

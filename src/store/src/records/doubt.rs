@@ -9,9 +9,11 @@
 
 use super::engine::EngineView;
 use super::error::StoreError;
+use super::flow_index::FlowIndex;
 use super::keys;
 use super::scan::Ranges;
-use hapax_core::{Address, LogTime, Record, State, StateKind};
+use hapax_core::record::Standstill;
+use hapax_core::{Address, LogTime, Record};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -26,6 +28,8 @@ pub(crate) struct DoubtIndex {
     /// The records in doubt at that time.
     counts: DoubtCounts,
     conflicts: BTreeSet<Address>,
+    /// The unfinished flows, which share its rows.
+    pub(crate) flows: FlowIndex,
 }
 
 /// Records in doubt, in all and by [pair](Address::pair_bytes) of tenant and operation.
@@ -63,18 +67,6 @@ impl DoubtCounts {
     }
 }
 
-/// The time from which the record is in doubt, if it is or will be without further commands.
-fn doubtful_since(record: &Record) -> Option<LogTime> {
-    match &record.state {
-        State::InDoubt(doubt) => Some(doubt.since),
-        State::Spent(spent) if record.is_erased_doubt() => Some(spent.completed_at),
-        State::Claimed(claimed) if record.kind_at(claimed.deadline) == StateKind::InDoubt => {
-            Some(claimed.deadline)
-        }
-        _ => None,
-    }
-}
-
 impl DoubtIndex {
     /// Loads the index from a view.
     pub(crate) fn load(view: &dyn EngineView) -> Result<Self, StoreError> {
@@ -91,12 +83,13 @@ impl DoubtIndex {
 
     /// All addresses of the index.
     pub(crate) fn addresses(&self) -> BTreeSet<Address> {
-        self.since.keys().chain(&self.conflicts).cloned().collect()
+        self.since.keys().chain(&self.conflicts).chain(self.flows.addresses()).cloned().collect()
     }
 
     /// Sets the row of an address, or removes it.
     pub(crate) fn update(&mut self, address: &Address, row: Option<Indexed>) {
         self.set(address, row.and_then(|row| row.since));
+        self.flows.update(address, row.and_then(|row| row.flow));
         if row.is_some_and(|row| row.has_conflict) {
             self.conflicts.insert(address.clone());
         } else {
@@ -166,32 +159,47 @@ impl DoubtIndex {
     }
 }
 
-/// A row of the index: the time alone, or with a conflict that time (the last there is for none) and a 1.
+/// A row of the index: the time alone; or that time (the last there is for none) and whether there is a conflict, which only a
+/// flow's four numbers may follow.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Indexed {
     since: Option<LogTime>,
     has_conflict: bool,
+    flow: Option<Standstill>,
 }
 
 impl Indexed {
     /// The row of a record, if it has one.
     pub(crate) fn of(record: &Record) -> Option<Self> {
-        let (since, has_conflict) = (doubtful_since(record), record.conflicts().is_some());
-        (since.is_some() || has_conflict).then_some(Self { since, has_conflict })
+        let (since, has_conflict, flow) =
+            (record.doubt_begins_at(), record.conflicts().is_some(), record.standstill());
+        (since.is_some() || has_conflict || flow.is_some()).then_some(Self { since, has_conflict, flow })
     }
 
     /// Its value.
     pub(crate) fn encode(self, key: &[u8]) -> Vec<u8> {
-        let numbers = [self.since.map_or(u64::MAX, |since| since.0), 1];
-        crate::codec::encode_numbers(&numbers[..=usize::from(self.has_conflict)], key)
+        let number = |time: Option<LogTime>| time.map_or(u64::MAX, |time| time.0);
+        let (since, conflict) = (number(self.since), u64::from(self.has_conflict));
+        match self.flow {
+            Some(it) => {
+                let numbers =
+                    [since, conflict, it.since.0, it.started.0, number(it.due_at), it.is_blocked.into()];
+                crate::codec::encode_numbers(&numbers, key)
+            }
+            None => crate::codec::encode_numbers(&[since, 1][..=usize::from(self.has_conflict)], key),
+        }
     }
 
     fn decode(key: &[u8], value: &[u8]) -> Result<Self, StoreError> {
         const WHAT: &str = "a row of the in-doubt index";
+        let time = |number| (number != u64::MAX).then_some(LogTime(number));
         match crate::codec::decode_all_numbers(value, key, WHAT)?[..] {
-            [since] => Ok(Self { since: Some(LogTime(since)), has_conflict: false }),
-            [since, 1] => {
-                Ok(Self { since: (since != u64::MAX).then_some(LogTime(since)), has_conflict: true })
+            [since] => Ok(Self { since: Some(LogTime(since)), has_conflict: false, flow: None }),
+            [since, 1] => Ok(Self { since: time(since), has_conflict: true, flow: None }),
+            [doubt, conflict @ (0 | 1), since, started, due_at, blocked @ (0 | 1)] => {
+                let (since, started) = (LogTime(since), LogTime(started));
+                let flow = Standstill { since, started, due_at: time(due_at), is_blocked: blocked == 1 };
+                Ok(Self { since: time(doubt), has_conflict: conflict == 1, flow: Some(flow) })
             }
             _ => Err(crate::codec::CodecError::Undecodable(WHAT).into()),
         }

@@ -24,6 +24,7 @@
 //! | `filter` | addresses that the engine certainly does not hold |
 //! | `budget`, `memory_care` | the node's memory for filters, caches and memtables, and how the writer shares it out |
 //! | `durable_positions`, `ledger`, `doubt` | durable positions, detection of missing batches, records in doubt |
+//! | `flow_index` | unfinished flows, by when they are due |
 //! | `tally` | record counts, which decrease as records end |
 //! | `catalog`, `removal` | the active generation of each replica's records, and all removal of data |
 //! | `salvage`, `crash_loop` | recovery from a torn journal, and unfinished openings |
@@ -43,6 +44,7 @@ mod durable_positions;
 pub mod engine;
 mod error;
 mod filter;
+mod flow_index;
 mod keys;
 mod ledger;
 mod memory_care;
@@ -64,6 +66,7 @@ mod writer;
 pub use config::{OnFatal, RecordConfig};
 pub use engine::{EngineConfig, EngineKind, MemoryEngine, WindowConfig, WindowStats, is_guarded};
 pub use error::{StoreError, names_full_disk};
+pub use flow_index::FlowCounts;
 pub use removal::{SetAside, WholeLog};
 pub use scan::{PageSize, ScanPage};
 pub use shard::SnapshotSink;

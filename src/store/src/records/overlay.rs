@@ -271,7 +271,9 @@ fn payload_bytes(record: &Record) -> usize {
     let reason_bytes = record.release_reason.as_ref().map_or(0, |reason| reason.as_str().len());
     let routed_bytes =
         record.routed.as_ref().map_or(0, |_| 96 + record.conflicts().map_or(0, |it| it.outcome_bytes()));
-    state_bytes + routed_bytes + reason_bytes + record.fields.entries().len() * 64
+    let flow_bytes = record.flow.as_ref().map_or(0, |flow| flow.size_bytes() + 96 * (1 + flow.steps.len()));
+    let holder_bytes = record.holder.as_ref().map_or(0, |holder| 32 + holder.name.as_str().len());
+    state_bytes + flow_bytes + holder_bytes + routed_bytes + reason_bytes + record.fields.entries().len() * 64
 }
 
 #[cfg(test)]
@@ -327,6 +329,8 @@ pub(super) mod tests {
             may_give_up: false,
             too_old_at: None,
             routed: None,
+            flow: None,
+            holder: None,
         })
     }
 

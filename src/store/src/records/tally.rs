@@ -169,7 +169,8 @@ fn steps(record: &Record) -> [Option<(LogTime, StateKind)>; 2] {
     let first = match &record.state {
         State::Claimed(claimed) => {
             let is_open = gone.is_some()
-                || (record.conflicts().is_some() && record.kind_at(claimed.deadline) == StateKind::Open);
+                || ((record.conflicts().is_some() || record.flow.is_some())
+                    && record.kind_at(claimed.deadline) == StateKind::Open);
             let lapsed = if is_open { StateKind::Open } else { StateKind::InDoubt };
             Some((claimed.claimed_at, claimed.deadline, lapsed))
         }
@@ -235,6 +236,8 @@ mod tests {
             may_give_up: false,
             too_old_at: None,
             routed: None,
+            flow: None,
+            holder: None,
         }
     }
 

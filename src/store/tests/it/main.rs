@@ -21,6 +21,7 @@ mod records_codec;
 mod records_damage;
 mod records_doubts;
 mod records_engines;
+mod records_flows;
 mod records_kill;
 mod records_memory;
 mod records_merges;

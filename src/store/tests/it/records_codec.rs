@@ -21,7 +21,7 @@ use hapax_store::log::LogPosition;
 use hapax_store::records::AppliedMeta;
 use proptest::prelude::*;
 
-fn outcome() -> Outcome {
+pub(crate) fn outcome() -> Outcome {
     let metadata = Metadata {
         content_type: Some("text/plain".to_owned()),
         status: Some(201),
@@ -35,7 +35,7 @@ fn omitted() -> Outcome {
     Outcome { result, ..outcome() }
 }
 
-fn record(state: State) -> Record {
+pub(crate) fn record(state: State) -> Record {
     let fields = vec![FieldDigest { name: "amount".to_owned(), digest: [9; 32] }];
     Record {
         fingerprint: Fingerprint { algorithm: 1, digest: [0xAB; 32] },
@@ -65,6 +65,8 @@ fn record(state: State) -> Record {
         may_give_up: false,
         too_old_at: None,
         routed: None,
+        flow: None,
+        holder: None,
     }
 }
 
@@ -443,6 +445,8 @@ fn imported(claim: &hapax_core::command::Claim, outcome: &Outcome, principal: &s
         may_give_up: false,
         too_old_at: None,
         routed: None,
+        flow: None,
+        holder: None,
     }
 }
 
@@ -482,6 +486,8 @@ fn filled(length: usize) -> Vec<Command> {
         dated: None,
         lacks_id: false,
         gaps: None,
+        flow: None,
+        holder: None,
     };
     let reason = Reason::new(text(512)).expect("valid");
     let verdict = Verdict::Complete(VerdictComplete { outcome: outcome.clone(), retention_ms: u64::MAX });

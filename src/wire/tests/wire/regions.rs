@@ -331,6 +331,8 @@ fn record() -> Record {
         dated: None,
         lacks_id: false,
         gaps: None,
+        flow: None,
+        holder: None,
     };
     let (principal, verb) = (Principal::default(), Verb::Claim(claim));
     let command = Command { format: FORMAT, principal, not_after: None, address: address(), verb };

@@ -31,13 +31,15 @@ pub(crate) fn asks() -> Vec<(&'static str, Ask)> {
 }
 
 pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
-    let in_flight = InFlight { attempt: 1, lease_left_ms: 900, retry_after_ms: 100, revision: Some(0) };
+    let in_flight =
+        InFlight { attempt: 1, lease_left_ms: 900, retry_after_ms: 100, revision: Some(0), flow: None };
     let doubt = InDoubtReply {
         token: Token::from(9),
         attempt: 1,
         since: AT,
         checkpoint: "".into(),
         revision: Some(8),
+        flow: None,
     };
     let rows = records().into_iter().map(|record| (address(), record)).collect();
     vec![

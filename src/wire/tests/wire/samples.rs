@@ -2,7 +2,7 @@
 //! theirs, and the hostile tests start from them.
 
 use crate::version_5::{forward_trace_state, resolve_seen};
-use crate::{founding, regions, revisions};
+use crate::{flows, founding, regions, revisions};
 use bytes::BytesMut;
 use hapax_core::command::ForgetMode;
 use hapax_core::record::Resolution;
@@ -109,6 +109,7 @@ pub(crate) fn all() -> Vec<(String, Sample)> {
             .map(named)
             .chain(newer_asks())
             .chain(revisions::asks())
+            .chain(flows::asks())
             .chain([resolve_seen()])
             .map(|(name, ask)| {
                 let name = format!("calls_{name}");
@@ -118,12 +119,18 @@ pub(crate) fn all() -> Vec<(String, Sample)> {
             }),
     );
     let named = |reply: Reply| (reply.name(), reply);
-    all.extend(replies().into_iter().map(named).chain(newer_replies()).chain(revisions::replies()).map(
-        |(name, reply)| {
-            let name = format!("answer_{name}");
-            (name, Sample::ToClient(ToClient::Answer(Answer { id: 7, answer: answer(reply) })))
-        },
-    ));
+    all.extend(
+        replies()
+            .into_iter()
+            .map(named)
+            .chain(newer_replies())
+            .chain(revisions::replies())
+            .chain(flows::replies())
+            .map(|(name, reply)| {
+                let name = format!("answer_{name}");
+                (name, Sample::ToClient(ToClient::Answer(Answer { id: 7, answer: answer(reply) })))
+            }),
+    );
     all.extend(bodies().into_iter().map(|(name, body)| {
         (format!("peer_{name}"), Sample::Peer(PeerFrame { rpc: 0x0102_0304_0506_0708, body }))
     }));
@@ -580,6 +587,8 @@ pub(crate) fn claim_ask() -> ClaimAsk {
         resumable: false,
         dated: None,
         is_lasting: false,
+        flow: None,
+        holder: None,
     }
 }
 

@@ -119,6 +119,8 @@ fn claim() -> impl Strategy<Value = Ask> {
             resumable: false,
             dated: None,
             is_lasting: false,
+            flow: None,
+            holder: None,
         })
     })
 }
@@ -209,6 +211,8 @@ fn view() -> impl Strategy<Value = View> {
             first_trace,
             value,
             resolution: None,
+            flow: None,
+            holder: None,
         },
     );
     let state = select(StateKind::ALL.to_vec());
@@ -248,13 +252,13 @@ fn bare_reply() -> impl Strategy<Value = Reply> {
 /// Every reply but a grant.
 fn refusing_reply() -> BoxedStrategy<Reply> {
     let in_flight = any::<(u32, u64, u64)>().prop_map(|(attempt, lease_left_ms, retry_after_ms)| {
-        Reply::InFlight(InFlight { attempt, lease_left_ms, retry_after_ms, revision: None })
+        Reply::InFlight(InFlight { attempt, lease_left_ms, retry_after_ms, revision: None, flow: None })
     });
     let mismatch = (any::<bool>(), vec("[a-z]{1,64}", 0..16))
         .prop_map(|(algorithm, fields)| Reply::Mismatch(Mismatch { algorithm, fields, revision: false }));
     let in_doubt =
         (token(), any::<u32>(), time(), blob(4096)).prop_map(|(token, attempt, since, checkpoint)| {
-            Reply::InDoubt(InDoubtReply { token, attempt, since, checkpoint, revision: None })
+            Reply::InDoubt(InDoubtReply { token, attempt, since, checkpoint, revision: None, flow: None })
         });
     let replayed = (outcome(), time(), time(), any::<u32>(), of(trace())).prop_map(
         |(Outcome { class, result, metadata }, completed_at, expires_at, attempt, first_trace)| {
@@ -315,6 +319,7 @@ fn granted() -> impl Strategy<Value = Reply> {
             shadow_of,
             previous: None,
             marked: false,
+            flow: None,
         })
     })
 }

@@ -113,6 +113,8 @@ pub(super) fn claim(number: u8, nonce: u8) -> Command {
             dated: None,
             lacks_id: false,
             gaps: None,
+            flow: None,
+            holder: None,
         }),
     )
 }

@@ -200,6 +200,8 @@ impl Field {
                 resumable: true,
                 dated: None,
                 is_lasting: false,
+                flow: None,
+                holder: None,
             });
             sent += u64::from(raw.send(&call(1, 5000, ask)?).await.is_ok());
         }

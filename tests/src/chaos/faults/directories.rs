@@ -247,6 +247,8 @@ async fn grants_nothing(twin: &Twin) -> Result<()> {
         resumable: true,
         dated: None,
         is_lasting: false,
+        flow: None,
+        holder: None,
     });
     let answers = raw.ask_all(&[ask], ANSWERED_WITHIN_MS).await?;
     ensure!(matches!(answers[0].reply, Reply::Error(_)), "the copy has answered a claim: {answers:?}");

@@ -76,6 +76,8 @@ impl History {
             dated: None,
             lacks_id: false,
             gaps: None,
+            flow: None,
+            holder: None,
         };
         self.apply(shard, 1, keys.clone(), |_| Verb::Claim(claim.clone()))?;
         self.apply(shard, 1, keys, |token| {

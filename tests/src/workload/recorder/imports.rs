@@ -38,6 +38,7 @@ fn state(state: &PortableState) -> to::Imported {
         PortableState::InDoubt(it) => {
             to::Imported::InDoubt { checkpoint: some_payload(it.checkpoint.as_slice()) }
         }
+        PortableState::Flow(_) => unreachable!("the load imports no flow"),
         PortableState::Open(it) => to::Imported::Open { is_void: it.is_void, until_ms: it.until.0 },
     }
 }

@@ -89,6 +89,9 @@ pub(super) fn call(asked: &Ask) -> to::Call {
             wait_ms: ask.wait_ms,
             stale: ask.stale,
         }),
+        Ask::Step(_) | Ask::ResolveFlow(_) | Ask::Flows(_) => {
+            unreachable!("flows have a history of their own")
+        }
         Ask::Import(ask) => to::Call::Import(Box::new(import(ask))),
         Ask::List(ask) | Ask::Export(ExportAsk { list: ask, .. }) => to::Call::List(Box::new(to::List {
             shard: ask.shard,
@@ -138,8 +141,8 @@ pub(super) fn reply(reply: &Reply) -> to::Reply {
         Reply::RevisionConflict(it) => to::Reply::RevisionConflict { current: it.current },
         Reply::Imported(it) => to::Reply::Imported { state: state(*it) },
         Reply::Exists(it) => to::Reply::Exists { state: state(it.state), same: it.same },
-        // Histories hold no exports, and the load asks for none.
-        Reply::Exported(_) => to::Reply::None,
+        // Histories hold no exports and no steps, and the load asks for none.
+        Reply::Exported(_) | Reply::Step(_) => to::Reply::None,
         Reply::Renewed(it) => to::Reply::Renewed {
             deadline_ms: it.deadline.0,
             lease_left_ms: it.lease_left_ms,

@@ -1,7 +1,8 @@
 //! One line of the inbox: a claim in doubt, or a run of a conflict between regions. Pure.
 
 use crate::commands::region::conflicts::may_be_only_run;
-use hapax_core::{Address, Money, StateKind, Token, View};
+use hapax_core::flow::Form;
+use hapax_core::{Address, Money, StateKind, StepName, Token, View};
 use hapax_server::telemetry::inspect::region_address;
 use hapax_server::telemetry::report::{Amount, ConflictRow, Pair, RunRow};
 use serde::{Deserialize, Serialize};
@@ -43,6 +44,8 @@ pub(super) struct Item {
     pub(super) label: Option<String>,
     /// Why it needs a person.
     pub(super) reason: String,
+    /// The step of a flow that the doubt is about.
+    pub(super) step: Option<StepName>,
     /// The kept run of a conflict, and this one.
     pub(super) runs: Option<Box<[RunRow; 2]>>,
 }
@@ -57,6 +60,16 @@ impl Item {
             None if view.imported => (Kind::Doubt, "it was imported in doubt"),
             None => (Kind::Doubt, "no outcome was reported"),
         };
+        let flow = view.flow().filter(|flow| flow.form == Form::Steps);
+        let step = flow.and_then(|flow| flow.step_in_doubt()).cloned();
+        let reason = match (flow, &step) {
+            (Some(_), Some(step)) => format!("only its step {step} is in doubt: {reason}"),
+            (Some(_), None) => {
+                format!("the whole flow is in doubt, which `hapax resolve --flow` decides: {reason}")
+            }
+            (None, _) => reason.to_owned(),
+        };
+
         let detail = view.detail.as_ref();
         Some(Self {
             address,
@@ -65,7 +78,8 @@ impl Item {
             since_ms: view.since.unwrap_or_default().0,
             value: detail.and_then(|it| it.value),
             label: detail.and_then(|it| it.label.as_ref()).map(ToString::to_string),
-            reason: reason.to_owned(),
+            reason,
+            step,
             runs: None,
         })
     }
@@ -88,6 +102,7 @@ impl Item {
                 value: None,
                 label: None,
                 reason,
+                step: None,
                 runs: Some(Box::new([row.kept.clone(), run])),
             })
         };
@@ -116,6 +131,7 @@ impl Item {
             "value": self.value.map(|it| Amount::new(it.currency(), it.minor_units().into())),
             "label": self.label,
             "reason": self.reason,
+            "step": self.step.as_ref().map(StepName::as_str),
             "runs": self.runs,
         })
     }

@@ -9,6 +9,7 @@ use crate::commands::region::order;
 use anyhow::{Context as _, bail, ensure};
 use futures_util::{StreamExt as _, stream};
 use hapax_client::Error;
+use hapax_core::flow::FlowVerdict;
 use hapax_core::record::Spent;
 use hapax_core::regions::Prefix;
 use hapax_core::request::{CorrectAsk, GetAsk, ResolveAsk};
@@ -167,11 +168,14 @@ impl Console {
     async fn decide_doubt(&self, shown: &Shown, address: &Address, ask: Ask) -> anyhow::Result<End> {
         let view = self.read_again(address).await?;
         let item = view.as_ref().and_then(|view| Item::of_doubt(address.clone(), view));
-        if item.is_none_or(|item| item.version() != shown.version) {
+        let Some(Item { step, .. }) = item.filter(|item| item.version() == shown.version) else {
             return Ok(changed(view.as_ref()));
-        }
+        };
 
         let ask = match (ask, view.as_ref().and_then(SeenDoubt::of)) {
+            (Ask::Resolve(resolve), _) if step.is_some() => {
+                Ask::ResolveFlow(Box::new(FlowVerdict { resolve, step }))
+            }
             (Ask::Resolve(resolve), Some(seen)) => Ask::ResolveSeen(Box::new(IfUnchanged { resolve, seen })),
             (of_erased, _) => of_erased,
         };

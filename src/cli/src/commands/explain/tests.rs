@@ -22,6 +22,8 @@ fn view(state: StateKind, attempt: u32, label: &str) -> View {
         first_trace: None,
         value: Some(Money::new(1234, *b"EUR").unwrap()),
         resolution: None,
+        flow: None,
+        holder: None,
     };
     View {
         state,

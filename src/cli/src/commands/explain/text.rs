@@ -9,6 +9,7 @@ use crate::render::grid::Column::{Rest, Text};
 use crate::render::grid::Grid;
 use crate::render::reports;
 use crate::render::sheet::{Sheet, Span, Tone};
+use hapax_core::flow::{FlowView, Form};
 use hapax_core::revision::Revisions;
 use hapax_core::view::View;
 use hapax_core::{Address, Money, StateKind, TraceParent};
@@ -93,6 +94,12 @@ fn add_record(sheet: &mut Sheet, view: &View, now_ms: u64) {
     sheet.field("revision", view.revisions.map(revisions));
     sheet.field(until, view.until.map(|until| format!("{} UTC", second(until.0, now_ms))));
     sheet.field("label", detail.and_then(|it| it.label.as_ref()).map(ToString::to_string));
+    let holder = detail.and_then(|it| it.holder.as_ref());
+    sheet.field(
+        "holder",
+        holder.map(|it| format!("{}, since {} UTC", it.name, second(it.granted_at.0, now_ms))),
+    );
+    sheet.field("steps", view.flow().filter(|flow| flow.form == Form::Steps).map(steps));
     sheet.field("reason", view.release_reason());
     sheet.field(
         "resolved",
@@ -105,6 +112,11 @@ fn add_record(sheet: &mut Sheet, view: &View, now_ms: u64) {
             format!("{} UTC{by}: {}", second(it.at.0, now_ms), it.reason)
         }),
     );
+}
+
+fn steps(flow: &FlowView) -> String {
+    let steps = flow.steps.iter().map(|it| format!("{} ({})", it.name, it.status.name()));
+    steps.chain(flow.is_blocked.then(|| "blocked".to_owned())).collect::<Vec<_>>().join(", ")
 }
 
 fn revisions(Revisions { last, current, floor }: Revisions) -> String {

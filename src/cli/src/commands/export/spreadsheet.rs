@@ -53,7 +53,7 @@ fn cells(address: &Address, record: &Portable) -> [Option<String>; 17] {
             (Some(&it.outcome), Some(it.outcome.class), it.expires_at, it.forgotten_at)
         }
         PortableState::Spent(it) => (None, it.class, None, it.forgotten_at),
-        PortableState::InDoubt(_) => (None, None, None, None),
+        PortableState::InDoubt(_) | PortableState::Flow(_) => (None, None, None, None),
         PortableState::Open(it) => (None, None, None, Some(it.until)),
     };
     let (key, is_key_base64) = as_text(address.key());

@@ -219,6 +219,8 @@ impl RunArgs {
                 resumable: true,
                 dated: None,
                 is_lasting: true,
+                flow: None,
+                holder: None,
             };
             let answer = tokio::select! {
                 answer = run.session.call(Ask::Claim(claim)) => answer?,

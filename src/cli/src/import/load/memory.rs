@@ -61,7 +61,7 @@ pub(super) fn keep_from(
             it.until = it.until.max(end);
             return remember_ms;
         }
-        PortableState::Open(_) | PortableState::InDoubt(_) => return remember_ms,
+        PortableState::Open(_) | PortableState::InDoubt(_) | PortableState::Flow(_) => return remember_ms,
     };
     if let Some(given) = forgotten_at {
         *given = end.max(*given);

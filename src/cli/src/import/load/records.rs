@@ -67,7 +67,9 @@ impl<'a> Records<'a> {
                     record => record,
                 },
             };
-            let is_doubt = |(_, it): &(Address, Portable)| matches!(it.state, PortableState::InDoubt(_));
+            let is_doubt = |(_, it): &(Address, Portable)| {
+                matches!(it.state, PortableState::InDoubt(_) | PortableState::Flow(_))
+            };
             self.lacks_outcomes &= record.as_ref().is_ok_and(|it| it.as_ref().is_none_or(is_doubt));
             return entry(line, text, record).map(Some);
         }

@@ -79,7 +79,7 @@ impl Keys {
         let (class, result) = match &record.state {
             PortableState::Completed(it) => (Some(it.outcome.class), Some(&it.outcome.result)),
             PortableState::Spent(it) => (it.class, None),
-            PortableState::InDoubt(_) | PortableState::Open(_) => (None, None),
+            PortableState::InDoubt(_) | PortableState::Open(_) | PortableState::Flow(_) => (None, None),
         };
         // With a revision, an error is a doubt.
         let class = class.filter(|it| *it != OutcomeClass::Error || record.revisions.is_none());

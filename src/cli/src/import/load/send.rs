@@ -137,7 +137,7 @@ impl<'a> Sender<'a> {
                         PortableState::Completed(it) => it.at = it.at.max(latest),
                         PortableState::Spent(it) => it.at = it.at.max(latest),
                         PortableState::InDoubt(it) => it.since = it.since.max(latest),
-                        PortableState::Open(_) => {}
+                        PortableState::Open(_) | PortableState::Flow(_) => {}
                     }
                     self.send(line, *record, None, turn).await
                 }

@@ -385,5 +385,7 @@ fn claim(
         dated: None,
         lacks_id: false,
         gaps: None,
+        flow: None,
+        holder: None,
     }
 }

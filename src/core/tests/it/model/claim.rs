@@ -21,6 +21,7 @@ pub(super) fn claim(claim: &Claim, q: &Question<'_>) -> Answered {
             shadow_of: of.map(Box::new),
             previous: None,
             marked: false,
+            flow: None,
         })
     };
     if claim.terms.mode == Mode::Off {
@@ -64,6 +65,7 @@ fn enforce(claim: &Claim, q: &Question<'_>) -> Answered {
             since: LogTime(*since),
             checkpoint: checkpoint.clone(),
             revision: None,
+            flow: None,
         })),
         Status::Done { outcome, at, expires } => says(Reply::Replayed(Replayed {
             class: outcome.class,
@@ -126,10 +128,17 @@ fn running(claim: &Claim, last: &Grant, q: &Question<'_>, checkpoint: Option<Blo
             shadow_of: None,
             previous: None,
             marked: marked && q.command.format > 2,
+            flow: None,
         });
     }
     let retry_after_ms = if left < 1000 { left } else { 1000 };
-    Reply::InFlight(InFlight { attempt: last.attempt, lease_left_ms: left, retry_after_ms, revision: None })
+    Reply::InFlight(InFlight {
+        attempt: last.attempt,
+        lease_left_ms: left,
+        retry_after_ms,
+        revision: None,
+        flow: None,
+    })
 }
 
 /// From the grant or renewal that last moved the deadline until that deadline.
@@ -155,6 +164,7 @@ fn grant(claim: &Claim, q: &Question<'_>, attempt: u32, inherited: Blob, prior_m
         shadow_of: None,
         previous: None,
         marked: false,
+        flow: None,
     });
     let sent = claim.first_sent.filter(|_| q.command.format > 3);
     let sent = sent.map(|sent| if sent.0 > q.now + 365 * 86_400_000 { q.now + 60_000 } else { sent.0 });

@@ -129,6 +129,7 @@ impl Model {
         };
         let Answered { reply, happened } = match &command.verb {
             Verb::Region(_) | Verb::Split(_) => unreachable!("the model has no routes and one shard"),
+            Verb::Step(_) | Verb::ResolveFlow(_) => unreachable!("flows have histories of their own"),
             Verb::Claim(claim) => claim::claim(claim, &question),
             Verb::Renew(renew) => own::renew(renew, &question),
             Verb::Complete(complete) => own::complete(complete, &question),

@@ -5,6 +5,7 @@
 
 use crate::world::{Map, address};
 use hapax_core::command::FORMAT;
+use hapax_core::flow::EntryState;
 use hapax_core::regions::verb::Merge;
 use hapax_core::regions::{
     Admission, Duty, Extension, Gap, Prefix, RegionVerb, Route, RouteSettings, RouteTable, ShardRoute,
@@ -17,9 +18,9 @@ use hapax_core::{
 use std::borrow::Cow;
 use std::sync::Arc;
 
-pub(super) const EU: Side = Side::First;
-pub(super) const US: Side = Side::Second;
-pub(super) const ROUTE_ID: u64 = 7;
+pub(crate) const EU: Side = Side::First;
+pub(crate) const US: Side = Side::Second;
+pub(crate) const ROUTE_ID: u64 = 7;
 /// The horizon of a home that is extended in time.
 const FAR: LogTime = LogTime(u64::MAX / 4);
 
@@ -55,33 +56,33 @@ impl Replica {
 
 /// A batch of a feed.
 #[derive(Clone, Debug)]
-pub(super) struct Shipment {
+pub(crate) struct Shipment {
     from: Side,
     generation: u64,
     sealed: u64,
     next: Token,
-    pub(super) records: Vec<(Address, Record)>,
+    pub(crate) records: Vec<(Address, Record)>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Region {
+pub(crate) struct Region {
     replicas: [Replica; 2],
     /// Its clock.
-    pub(super) now: LogTime,
+    pub(crate) now: LogTime,
     /// What its next table says.
-    pub(super) route: ShardRoute,
+    pub(crate) route: ShardRoute,
     floor: Token,
     version: u64,
     /// Its last extension as home.
-    pub(super) extension: Extension,
+    pub(crate) extension: Extension,
     /// It has all changes of the other region below this position.
-    pub(super) cursor: Token,
+    pub(crate) cursor: Token,
     drained: u64,
 }
 
 impl Region {
     /// A standby without a table, whose log has this many entries.
-    pub(super) fn new(side: Side, settings: RouteSettings, index: u64) -> Self {
+    pub(crate) fn new(side: Side, settings: RouteSettings, index: u64) -> Self {
         let state = ShardState { index, ..ShardState::new(0, 0) };
         let replica = Replica { state, routes: ShardRoutes::default(), records: Map::default() };
         let (prefix, regions) = (Prefix::new("acme").unwrap(), ["eu".to_owned(), "us".to_owned()]);
@@ -110,7 +111,7 @@ impl Region {
     }
 
     /// Serves one command as a leader does: past its horizon, only to save an outcome.
-    pub(super) fn apply(&mut self, command: Command) -> Reply {
+    pub(crate) fn apply(&mut self, command: Command) -> Reply {
         let table = self.replicas[0].routes.table.as_ref();
         match (table.map(|it| it.admission(&command.address, self.now.as_wall_time())), &command.verb) {
             (_, Verb::Region(_)) => self.commit(command),
@@ -153,29 +154,29 @@ impl Region {
     }
 
     /// Its next table.
-    pub(super) fn table(&mut self) -> RouteTable {
+    pub(crate) fn table(&mut self) -> RouteTable {
         self.version += 1;
         let (version, floor, routes) = (self.version, self.floor, vec![self.route.clone()]);
         RouteTable { origin: 1, version, floor, routes, ..RouteTable::default() }
     }
 
-    pub(super) fn set_routes(&mut self, table: RouteTable) -> Reply {
+    pub(crate) fn set_routes(&mut self, table: RouteTable) -> Reply {
         self.apply(RegionVerb::SetRoutes(Arc::new(table)).on(address()))
     }
 
-    pub(super) fn publish(&mut self) {
+    pub(crate) fn publish(&mut self) {
         let table = self.table();
         assert!(matches!(self.set_routes(table), Reply::Imported(_)));
     }
 
     /// Serves within its extension.
-    pub(super) fn serve(&mut self) {
+    pub(crate) fn serve(&mut self) {
         self.route.duty = Duty::Home(self.extension);
         self.publish();
     }
 
     /// Starts on a copy of its disks, and serves under the gap of that start.
-    pub(super) fn start_on(&mut self, copy: Self) {
+    pub(crate) fn start_on(&mut self, copy: Self) {
         *self = Self { now: self.now, floor: copy.extension.ceiling, ..copy };
         self.route.gap = Some(Extension { horizon: self.now.as_wall_time(), ..self.extension }.gap(0));
         self.route.is_unconfirmed = true;
@@ -184,33 +185,33 @@ impl Region {
     }
 
     /// Seals its generation if this one is higher.
-    pub(super) fn observe(&mut self, generation: u64) {
+    pub(crate) fn observe(&mut self, generation: u64) {
         if generation > self.route.generation {
             (self.route.generation, self.route.duty) = (generation, Duty::Standby(WallTime::ZERO));
             self.publish();
         }
     }
 
-    pub(super) fn next_token(&self) -> Token {
+    pub(crate) fn next_token(&self) -> Token {
         self.replicas[0].routes.token_after(0, self.replicas[0].state.index)
     }
 
     /// The record or its tombstone, with expiry applied.
-    pub(super) fn retained(&self, address: &Address) -> Option<Record> {
+    pub(crate) fn retained(&self, address: &Address) -> Option<Record> {
         self.replicas[0].records.0.get(address)?.retained(self.now).map(Cow::into_owned)
     }
 
     /// The record as callers find it.
-    pub(super) fn record(&self, address: &Address) -> Option<Record> {
+    pub(crate) fn record(&self, address: &Address) -> Option<Record> {
         self.replicas[0].records.0.get(address)?.settle(self.now).map(Cow::into_owned)
     }
 
-    pub(super) fn records(&self) -> Vec<(Address, Record)> {
+    pub(crate) fn records(&self) -> Vec<(Address, Record)> {
         let retained = |address: &Address| Some((address.clone(), self.retained(address)?));
         self.replicas[0].records.0.keys().filter_map(retained).collect()
     }
 
-    pub(super) fn merge(&mut self, address: &Address, record: &Record) -> Reply {
+    pub(crate) fn merge(&mut self, address: &Address, record: &Record) -> Reply {
         let config = bincode::config::standard();
         let (sent, _) =
             bincode::decode_from_slice(&bincode::encode_to_vec(record, config).unwrap(), config).unwrap();
@@ -220,7 +221,7 @@ impl Region {
     }
 
     /// Ends the doubts of a gap.
-    pub(super) fn clear(&mut self) -> Vec<(Address, Reply)> {
+    pub(crate) fn clear(&mut self) -> Vec<(Address, Reply)> {
         let doubts = self.records().into_iter().filter(|(_, record)| record.gap_doubt().is_some());
         doubts
             .map(|(address, it)| (address.clone(), self.apply(RegionVerb::Clear(it.token).on(address))))
@@ -229,37 +230,37 @@ impl Region {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Pair {
+pub(crate) struct Pair {
     regions: [Region; 2],
     /// The region of the highest generation.
-    pub(super) home: Side,
+    pub(crate) home: Side,
 }
 
 impl Pair {
     /// Two regions without tables. The log of eu is longer, so the tokens of us are too low unless they are raised.
-    pub(super) fn unrouted(settings: RouteSettings) -> Self {
+    pub(crate) fn unrouted(settings: RouteSettings) -> Self {
         Self { regions: [Region::new(EU, settings, 10_000), Region::new(US, settings, 0)], home: EU }
     }
 
     /// Two regions, with eu as home.
-    pub(super) fn new(settings: RouteSettings) -> Self {
+    pub(crate) fn new(settings: RouteSettings) -> Self {
         let mut pair = Self::unrouted(settings);
         pair.add_route();
         pair
     }
 
-    pub(super) fn add_route(&mut self) {
+    pub(crate) fn add_route(&mut self) {
         self[US].publish();
         self.begin(EU, 1);
     }
 
     /// Moves both clocks.
-    pub(super) fn wait(&mut self, ms: u64) {
+    pub(crate) fn wait(&mut self, ms: u64) {
         self.regions.iter_mut().for_each(|region| region.now = region.now.after(ms));
     }
 
     /// What a region has changed since the other one's cursor.
-    pub(super) fn pull(&self, from: Side) -> Shipment {
+    pub(crate) fn pull(&self, from: Side) -> Shipment {
         let (source, cursor) = (&self[from], self[from.other()].cursor);
         let mut records = source.records();
         records.retain(|(address, record)| {
@@ -272,7 +273,7 @@ impl Pair {
     }
 
     /// Merges a batch. The cursor moves only if all of it was taken.
-    pub(super) fn deliver(&mut self, shipment: &Shipment) -> Vec<(Address, Reply)> {
+    pub(crate) fn deliver(&mut self, shipment: &Shipment) -> Vec<(Address, Reply)> {
         let region = &mut self[shipment.from.other()];
         region.observe(shipment.generation);
         let merge = |(address, record): &(Address, Record)| (address.clone(), region.merge(address, record));
@@ -284,18 +285,18 @@ impl Pair {
         replies
     }
 
-    pub(super) fn ship(&mut self, from: Side) -> Vec<(Address, Reply)> {
+    pub(crate) fn ship(&mut self, from: Side) -> Vec<(Address, Reply)> {
         self.deliver(&self.pull(from))
     }
 
     /// The standby learns the generation of the home.
-    pub(super) fn seal(&mut self) {
+    pub(crate) fn seal(&mut self) {
         let (home, generation) = (self.home, self[self.home].route.generation);
         self[home.other()].observe(generation);
     }
 
     /// Closes the gap if the home has drained the other region.
-    pub(super) fn close_gap(&mut self) {
+    pub(crate) fn close_gap(&mut self) {
         let home = self.home;
         if self.is_drained(home) && self[home].route.gap.take().is_some() {
             self[home].publish();
@@ -303,7 +304,7 @@ impl Pair {
     }
 
     /// The standby becomes home, after it has drained the other region.
-    pub(super) fn hand_over(&mut self) {
+    pub(crate) fn hand_over(&mut self) {
         let (old, new) = (self.home, self.home.other());
         let generation = self[old].route.generation + 1;
         (self[new].route.generation, self[new].route.duty) = (generation, Duty::Candidate);
@@ -315,7 +316,7 @@ impl Pair {
     }
 
     /// The horizon of the home passes now, and the standby serves from the end. The old home does not learn of it.
-    pub(super) fn fail_over(&mut self) {
+    pub(crate) fn fail_over(&mut self) {
         let (old, new) = (self.home, self.home.other());
         self[old].extension.horizon = self[old].now.as_wall_time();
         self[old].serve();
@@ -324,7 +325,7 @@ impl Pair {
     }
 
     /// The links return: the gap closes, and both regions have everything. Returns the replies of the home.
-    pub(super) fn heal(&mut self) -> Vec<(Address, Reply)> {
+    pub(crate) fn heal(&mut self) -> Vec<(Address, Reply)> {
         let home = self.home;
         self.seal();
         let mut replies = self.ship(home.other());
@@ -337,7 +338,7 @@ impl Pair {
     }
 
     /// Both regions have the same routed records. A lease may be longer in the copy, so leases are compared after their end.
-    pub(super) fn assert_agreed(&self) {
+    pub(crate) fn assert_agreed(&self) {
         let comparable = |region: &Region| {
             let mut records = region.records();
             records.retain(|(address, _)| region.route.route.prefix.covers(address));
@@ -367,7 +368,7 @@ impl Pair {
 }
 
 /// The record after any lease has lapsed, without the time of the lapse.
-pub(super) fn without_lease(record: &Record) -> Record {
+pub(crate) fn without_lease(record: &Record) -> Record {
     let mut record = match &record.state {
         State::Claimed(claimed) => record.settle(claimed.deadline).unwrap().into_owned(),
         _ => record.clone(),
@@ -376,6 +377,11 @@ pub(super) fn without_lease(record: &Record) -> Record {
         State::Open(open) => open.since = LogTime::ZERO,
         State::InDoubt(doubt) => doubt.since = LogTime::ZERO,
         _ => {}
+    }
+    for entry in record.flow.iter_mut().flat_map(|flow| &mut flow.steps) {
+        if let EntryState::Open(open) = &mut entry.state {
+            open.left_at = LogTime::ZERO;
+        }
     }
     record
 }

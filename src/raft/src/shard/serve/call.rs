@@ -3,10 +3,13 @@
 use crate::base::call::Caller;
 use crate::shard::serve::payload_memory::Share;
 use crate::shard::serve::stopwatch::Stopwatch;
+use hapax_core::flow::FlowsAsk;
 use hapax_core::quota::QuotaLimits;
 use hapax_core::regions::RegionVerb;
 use hapax_core::request::{ExportAsk, ListAsk};
-use hapax_core::{Address, Command, Fingerprint, ReadRights, Revision, TraceParent, Verb, protect};
+use hapax_core::{
+    Address, Command, Fingerprint, Principal, ReadRights, Revision, TraceParent, Verb, protect,
+};
 use hapax_store::log::Purpose;
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -41,6 +44,8 @@ pub enum RangeRead {
     List(ListAsk),
     /// A page of an export.
     Export(ExportAsk),
+    /// A page of unfinished flows; with a client, only of those that it has begun.
+    Flows(FlowsAsk, Option<Principal>),
 }
 
 /// An unanswered call; it is answered exactly once.
@@ -147,7 +152,7 @@ impl QueuedCall {
     /// Whether it completes a claim.
     #[must_use]
     pub fn is_complete(&self) -> bool {
-        matches!(&self.work, Work::Command { command, .. } if matches!(command.verb, Verb::Complete(_)))
+        self.command().is_some_and(|command| command.verb.name() == "complete")
     }
 
     /// The class that decides whether it is refused when the disk or a queue is short of space. Reads are refused like
@@ -165,6 +170,8 @@ impl QueuedCall {
             | Verb::ReleaseUnknown(_)
             | Verb::GiveUp(_)
             | Verb::Resolve(_)
+            | Verb::Step(_)
+            | Verb::ResolveFlow(_)
             | Verb::ResolveSeen(_) => Purpose::End,
             // Votes and seals must not wait for space.
             Verb::Forget(_)

@@ -2,13 +2,14 @@
 
 use crate::shard::consensus::state::ReplicaState;
 use crate::shard::serve::call::RangeRead;
+use hapax_core::flow::FlowsAsk;
 use hapax_core::portable::{ExportPage, PortableState};
 use hapax_core::request::{ExportAsk, ListAsk};
 use hapax_core::split::Slice;
 use hapax_core::view::{Page, Row};
 use hapax_core::{
-    Address, Basis, ErrorCode, LogTime, Portable, Record, Refusal, Reply, StateKind, View, ViewLevel,
-    Witness, limits,
+    Address, Basis, ErrorCode, LogTime, Portable, Principal, Record, Refusal, Reply, StateKind, View,
+    ViewLevel, Witness, limits,
 };
 use hapax_store::codec::meta::AppliedMeta;
 use hapax_store::records::StoreError;
@@ -23,6 +24,15 @@ pub(crate) const PAGE_BYTES_MAX: usize = 512 * 1024;
 /// The rows of a page, where the next one starts, and the position that was read.
 type Rows<T> = (Vec<T>, Option<Address>, Witness);
 
+/// Where the rows of a page come from.
+#[derive(Clone, Copy)]
+enum Source {
+    Records,
+    Doubts,
+    /// The flows without a holder at a log time, or only those that are due.
+    Flows(LogTime, bool),
+}
+
 /// The page that `read` requests. Every record is shown as of the log time of the position that was read, which also
 /// labels the page, and not as of the leader's stamp: if a claim's deadline lies between the two, another leader might
 /// still find it running. May wait for the disk.
@@ -35,6 +45,10 @@ pub fn page(shard: &ReplicaState, read: &RangeRead) -> Result<(Reply, Witness), 
             let (rows, next, witness) = listed(shard, ask)?;
             Ok((Reply::Page(Page { rows, next }), witness))
         }
+        RangeRead::Flows(ask, owner) => {
+            let (rows, next, witness) = flows(shard, ask, owner.as_ref())?;
+            Ok((Reply::Page(Page { rows, next }), witness))
+        }
         RangeRead::Export(ask) => {
             let (rows, next, witness) = exported(shard, ask)?;
             Ok((Reply::Exported(ExportPage { rows, next }), witness))
@@ -43,7 +57,8 @@ pub fn page(shard: &ReplicaState, read: &RangeRead) -> Result<(Reply, Witness), 
 }
 
 fn listed(shard: &ReplicaState, ask: &ListAsk) -> Result<Rows<Row>, Refusal> {
-    rows(shard, ask, ask.state == Some(StateKind::InDoubt), |address, record, now| {
+    let source = if ask.state == Some(StateKind::InDoubt) { Source::Doubts } else { Source::Records };
+    rows(shard, ask, source, |address, record, now| {
         let mut view = record.view(now, ViewLevel::Summary);
         hapax_core::seen_doubt::date_view(&mut view, || shard.gaps(address));
         let is_in = |state| state == view.state || (state == StateKind::InDoubt && view.is_erased_doubt());
@@ -52,12 +67,22 @@ fn listed(shard: &ReplicaState, ask: &ListAsk) -> Result<Rows<Row>, Refusal> {
     })
 }
 
+/// Unlike other pages, it is as of the leader's log time, since that of an idle shard stands still while leases lapse.
+fn flows(shard: &ReplicaState, ask: &FlowsAsk, owner: Option<&Principal>) -> Result<Rows<Row>, Refusal> {
+    let stamp = shard.lag().map_or(LogTime::ZERO, |lag| lag.now).max(shard.applied.lock().state.time);
+    rows(shard, &ask.list, Source::Flows(stamp, ask.only_due), |address, record, now| {
+        record.flow.as_ref().filter(|flow| owner.is_none_or(|owner| flow.owner == *owner))?;
+        let view = record.view(now.max(stamp), ViewLevel::Summary);
+        Some((size_bytes(address, &view), Row { address: address.clone(), view }))
+    })
+}
+
 fn exported(shard: &ReplicaState, ask: &ExportAsk) -> Result<Rows<(Address, Portable)>, Refusal> {
     let lag = shard.lag().unwrap_or_default();
     let since = ask.since.map(|since| LogTime(since.0.saturating_sub(lag.ms)));
 
     // Not by the index of doubts: a running claim is exported as one long before it is in doubt.
-    rows(shard, &ask.list, false, |address, record, now| {
+    rows(shard, &ask.list, Source::Records, |address, record, now| {
         let portable = record.settle(now)?.into_owned().by_wall_clock(lag).portable(now)?;
         let is_wanted = ask.list.state.is_none_or(|wanted| wanted == portable.state.kind())
             && since <= Some(portable.state.since());
@@ -65,11 +90,11 @@ fn exported(shard: &ReplicaState, ask: &ExportAsk) -> Result<Rows<(Address, Port
     })
 }
 
-/// Scans the range, or only its doubts. `row` gives the row of a record that is wanted, after its estimated size.
+/// Scans the range, or only what an index has of it. `row` gives the row of a record that is wanted, after its estimated size.
 fn rows<T>(
     shard: &ReplicaState,
     ask: &ListAsk,
-    only_doubts: bool,
+    source: Source,
     row: impl Fn(&Address, &Record, LogTime) -> Option<(usize, T)>,
 ) -> Result<Rows<T>, Refusal> {
     let after = ask.after.as_ref().map(Address::canonical);
@@ -84,10 +109,12 @@ fn rows<T>(
     let has_operation = |address: &Address| {
         ask.operation.as_ref().is_none_or(|wanted| wanted.as_str() == address.operation())
     };
-    let scanned = if only_doubts {
-        shard.records.scan_doubts_at(&prefixes, after, limit, has_operation)
-    } else {
-        shard.records.scan_at(&prefixes, after, SCANNED_RECORDS_MAX)
+    let scanned = match source {
+        Source::Records => shard.records.scan_at(&prefixes, after, SCANNED_RECORDS_MAX),
+        Source::Doubts => shard.records.scan_doubts_at(&prefixes, after, limit, has_operation),
+        Source::Flows(now, only_due) => {
+            shard.records.scan_flows_at((&prefixes, after), limit, (now, only_due), has_operation)
+        }
     };
     let (scanned, at) = scanned.map_err(failed)?;
 
@@ -136,6 +163,8 @@ pub(crate) fn size_bytes(address: &Address, view: &View) -> usize {
     let detail = view.detail.as_ref().map_or(0, |detail| {
         let text = |text: Option<usize>| text.unwrap_or(0);
         text(detail.label.as_ref().map(|label| label.as_str().len()))
+            + text(detail.holder.as_ref().map(|holder| holder.name.as_str().len() + 16))
+            + text(detail.flow.as_ref().map(|flow| (flow.steps.len() + 1) * (limits::STEP_NAME_BYTES + 4)))
             + text(detail.first_trace.as_ref().map(|trace| trace.as_str().len()))
             + text(detail.resolution.as_ref().map(|resolution| {
                 resolution.reason.as_str().len() + resolution.principal.as_str().len() + 64
@@ -148,6 +177,7 @@ pub(crate) fn size_bytes(address: &Address, view: &View) -> usize {
 pub(crate) fn portable_bytes(address: &Address, portable: &Portable) -> usize {
     let headers = match &portable.state {
         PortableState::Completed(completed) => completed.outcome.metadata.headers.len(),
+        PortableState::Flow(it) => (it.flow.steps.len() + 2) * limits::STEP_NAME_BYTES,
         _ => 0,
     };
     let label = portable.label.as_ref().map_or(0, |label| label.as_str().len());

@@ -79,6 +79,8 @@ impl Outgoing {
             Some(Verb::Complete(it)) => (None, Some(it.token)),
             Some(Verb::Release(it) | Verb::ReleaseUnknown(it)) => (None, Some(it.token)),
             Some(Verb::ResolveSeen(it)) => (None, Some(it.resolve.token)),
+            Some(Verb::ResolveFlow(it)) => (None, Some(it.resolve.token)),
+            Some(Verb::Step(it)) => (None, Some(it.call.token)),
             Some(Verb::Resolve(it)) => (None, Some(it.token)),
             Some(Verb::Forget(it)) => (None, Some(it.token)),
             Some(Verb::Import(_) | Verb::GiveUp(_) | Verb::Region(_) | Verb::Split(_) | Verb::Protect(_))

@@ -68,6 +68,8 @@ pub fn size_bytes(ask: &Ask) -> usize {
         Ask::Complete(ask) => ask.outcome.size_bytes(),
         Ask::Resolve(ask) => ask.outcome.as_ref().map_or(0, Outcome::size_bytes),
         Ask::ResolveSeen(ask) => ask.resolve.outcome.as_ref().map_or(0, Outcome::size_bytes),
+        Ask::ResolveFlow(ask) => ask.resolve.outcome.as_ref().map_or(0, Outcome::size_bytes),
+        Ask::Step(ask) => ask.call.payload_bytes(),
         Ask::Correct(ask) => ask.outcome.size_bytes(),
         Ask::Renew(ask) => ask.checkpoint.as_ref().map_or(0, Blob::len),
         Ask::Import(ask) => ask.record.payload_bytes(),
@@ -78,6 +80,7 @@ pub fn size_bytes(ask: &Ask) -> usize {
         | Ask::Forget(_)
         | Ask::Get(_)
         | Ask::List(_)
+        | Ask::Flows(_)
         | Ask::Export(_) => 0,
     }
 }

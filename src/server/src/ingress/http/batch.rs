@@ -3,6 +3,7 @@
 //! Contract: each call gets the answer that it would get by itself, in order. An invalid call gets an error and does
 //! not affect the others. The batch is not atomic across records; calls on the same record take effect in order.
 
+use super::answers::WithStepKey;
 use super::requests::{Asked, Verb};
 use super::status_codes::{Rendered, json, render};
 use super::strict_json::{Member, Members, invalid};
@@ -13,7 +14,7 @@ use crate::security::Identified;
 use axum::extract::{Extension, Request, State};
 use axum::response::Response;
 use hapax_client::throttle;
-use hapax_core::{Answer, Ask, Refusal, limits};
+use hapax_core::{Address, Answer, Ask, Refusal, limits};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::sync::Arc;
@@ -75,9 +76,10 @@ pub(super) async fn serve(
     };
 
     let mut requests = Vec::new();
-    let mut refused = Vec::new();
+    let (mut refused, mut subjects) = (Vec::new(), Vec::new());
     for call in asked {
         let call = call.and_then(|it| admitted(it).inspect_err(|it| api.metrics.operations.refused(it)));
+        subjects.push(call.as_ref().ok().and_then(|asked| WithStepKey::subject(&asked.request.ask)));
         refused.push(call.map(|asked| requests.push(asked.request)).err());
     }
     let mut answered =
@@ -86,7 +88,7 @@ pub(super) async fn serve(
         Some(refusal) => Some(Answer::refused(refusal)),
         None => answered.next(),
     });
-    api.room.respond(together(answers))
+    api.room.respond(together(answers.zip(subjects)))
 }
 
 /// Parses each call of a batch.
@@ -122,11 +124,11 @@ impl Member for Calls {
 }
 
 /// Joins the answers, omitting those that would make the result too long.
-fn together(answers: impl Iterator<Item = Answer>) -> Rendered {
+fn together(answers: impl Iterator<Item = (Answer, Option<(Address, Option<u64>)>)>) -> Rendered {
     let mut bytes = 0;
     let mut all = Vec::new();
-    for mut answer in answers {
-        let mut text = render(&answer, true).text;
+    for (mut answer, subject) in answers {
+        let mut text = render(&answer, true).with(&WithStepKey::of(subject.as_ref(), &answer.reply)).text;
         if bytes > 0 && bytes + text.len() > calls::ANSWER_BYTES {
             calls::leave_out(&mut answer);
             text = render(&answer, true).text;

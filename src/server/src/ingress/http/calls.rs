@@ -8,6 +8,7 @@ use super::trace_context::TraceContext;
 use super::waiters::Waiters;
 use crate::security::Identified;
 use crate::service::{Service, payload_bytes};
+use hapax_core::flow::StepReply;
 use hapax_core::{Answer, Ask, ErrorCode, Refusal, Reply, Request};
 use hapax_raft::base::call::{Call, Caller, ReplySink};
 use hapax_raft::base::security::Security;
@@ -77,7 +78,10 @@ impl ReplySink for Sink {
 
 /// Replaces an answer whose call had no effect. Grants are small and never omitted: the holder must receive them.
 pub(super) fn leave_out(answer: &mut Answer) {
-    if matches!(answer.reply, Reply::Replayed(_) | Reply::State(_) | Reply::InDoubt(_)) {
+    let is_stored = |step: &StepReply| matches!(step, StepReply::Replay(_) | StepReply::Arguments(_));
+    if matches!(answer.reply, Reply::Replayed(_) | Reply::State(_) | Reply::InDoubt(_))
+        || matches!(&answer.reply, Reply::Step(step) if is_stored(step))
+    {
         let text = "the answers of this batch exceed 8 MiB; send this call separately";
         answer.reply = Reply::Error(Refusal::definite(ErrorCode::TooLarge, text));
     }

@@ -14,8 +14,9 @@ use axum::extract::{Extension, Request, State};
 use axum::response::Response;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use hapax_core::flow::FlowsAsk;
 use hapax_core::request::{Ask, ListAsk};
-use hapax_core::{Address, Answer, Operation, Refusal, Reply, StateKind, Tenant, limits};
+use hapax_core::{Address, Answer, ErrorCode, Operation, Refusal, Reply, StateKind, Tenant, limits};
 use std::sync::Arc;
 
 /// The default number of records in a page.
@@ -34,18 +35,20 @@ struct Query {
     tenant: Tenant,
     operation: Option<Operation>,
     state: Option<StateKind>,
+    /// For a listing of unfinished flows: whether only of those that are due.
+    flows: Option<bool>,
     limit: u32,
     cursor: ListCursor,
 }
 
-/// Serves `GET /v1/records`.
+/// Serves `GET /v1/records` and `GET /v1/flows`.
 pub(super) async fn serve(
     State(api): State<Arc<Api>>,
     Extension(caller): Extension<Identified>,
     request: Request,
 ) -> Response {
     let trace = TraceContext::of(request.headers());
-    let query = Query::read(request.uri().query().unwrap_or_default());
+    let query = Query::read(request.uri().query().unwrap_or_default(), request.uri().path() == "/v1/flows");
     let (query, service) = match query.and_then(|query| Ok((query, api.service()?))) {
         Ok(read) => read,
         Err(refusal) => return api.refuse(&refusal),
@@ -59,22 +62,35 @@ pub(super) async fn serve(
 /// Reads the shards one after another; the error is the answer of an unreadable one.
 async fn list(line: &calls::Line<'_>, query: Query) -> Result<Page, Box<Answer>> {
     let shards = u32::try_from(line.service.table().shards.len()).unwrap_or(u32::MAX);
-    let Query { tenant, operation, state, limit, mut cursor } = query;
+    let Query { tenant, operation, state, flows, limit, mut cursor } = query;
+    let mut failed_shards = Vec::new();
     let mut rows: Vec<Row> = Vec::new();
     let left = |rows: &[Row]| limit.saturating_sub(u32::try_from(rows.len()).unwrap_or(u32::MAX));
     for _ in 0..PAGE_READS_MAX {
         if cursor.shard >= shards || left(&rows) == 0 {
             break;
         }
-        let ask = Ask::List(ListAsk {
+        let list = ListAsk {
             shard: cursor.shard,
             tenants: tenant.clone().into(),
             operation: operation.clone(),
             state,
             after: cursor.after.clone(),
             limit: left(&rows),
-        });
+        };
+        let ask = match flows {
+            Some(only_due) => Ask::Flows(FlowsAsk { list, only_due }),
+            None => Ask::List(list),
+        };
         let answer = calls::answer(line, hapax_core::Request { not_after: None, ask }, 0).await;
+        // One shard must not keep a worker from the flows of all others.
+        let is_away =
+            |code| matches!(code, ErrorCode::Unavailable | ErrorCode::NotLeader | ErrorCode::Deadline);
+        if flows == Some(true) && matches!(&answer.reply, Reply::Error(refusal) if is_away(refusal.code)) {
+            failed_shards.push(cursor.shard);
+            cursor = ListCursor { shard: cursor.shard + 1, after: None };
+            continue;
+        }
         let Reply::Page(page) = &answer.reply else { return Err(Box::new(answer)) };
         rows.extend(page.rows.iter().map(|row| Row::witnessed(row, answer.witness)));
         cursor = match &page.next {
@@ -83,7 +99,12 @@ async fn list(line: &calls::Line<'_>, query: Query) -> Result<Page, Box<Answer>>
         };
     }
     let next_page = (cursor.shard < shards).then(|| cursor.show());
-    Ok(Page { rows, more: next_page.is_some(), failed_shards: None, next_page })
+    Ok(Page {
+        rows,
+        more: next_page.is_some(),
+        failed_shards: Some(failed_shards).filter(|it| !it.is_empty()),
+        next_page,
+    })
 }
 
 impl ListCursor {
@@ -101,13 +122,15 @@ impl ListCursor {
 }
 
 impl Query {
-    fn read(query: &str) -> Result<Self, Refusal> {
+    fn read(query: &str, is_of_flows: bool) -> Result<Self, Refusal> {
         let (mut tenant, mut operation, mut state, mut limit, mut page) = (None, None, None, None, None);
+        let mut due = None;
         for (name, value) in form_urlencoded::parse(query.as_bytes()) {
             let slot = match &*name {
                 "tenant" => &mut tenant,
                 "operation" => &mut operation,
-                "state" => &mut state,
+                "state" if !is_of_flows => &mut state,
+                "due" if is_of_flows => &mut due,
                 "limit" => &mut limit,
                 "page" => &mut page,
                 _ => return Err(invalid(&shown(&name), "is not a parameter of this path")),
@@ -122,7 +145,10 @@ impl Query {
         let page = page.filter(|text| !text.is_empty());
         let cursor =
             page.map(|text| ListCursor::read(&text).ok_or_else(|| invalid("page", "is not a next_page")));
+        let due =
+            due.map(|text| text.parse().map_err(|_| invalid("due", "is not true or false"))).transpose()?;
         Ok(Self {
+            flows: is_of_flows.then(|| due.unwrap_or_default()),
             tenant: Tenant::new(tenant.as_deref().unwrap_or(TENANT))?,
             operation: operation.map(Operation::new).transpose()?,
             state: state

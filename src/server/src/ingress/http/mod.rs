@@ -16,6 +16,7 @@ mod connection_slots;
 mod encoding;
 #[cfg(test)]
 mod flat_schemas;
+mod flow_bodies;
 mod intake;
 mod listing;
 mod middleware;
@@ -43,6 +44,7 @@ use crate::security::{Identified, identify};
 use crate::service::Service;
 use crate::telemetry::meaning::Notable;
 use crate::telemetry::metrics::Metrics;
+use answers::WithStepKey;
 use axum::Router;
 use axum::extract::{Extension, Path, Request, State};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Version, header};
@@ -235,7 +237,7 @@ async fn answer(
 fn is_of_holder(request: &Request) -> bool {
     matches!(
         request.uri().path(),
-        "/v1/renew" | "/v1/complete" | "/v1/release" | "/v1/http/end" | "/v1/http/release"
+        "/v1/renew" | "/v1/step" | "/v1/complete" | "/v1/release" | "/v1/http/end" | "/v1/http/release"
     )
 }
 
@@ -279,6 +281,7 @@ fn router(api: Arc<Api>) -> Router {
         .fold(router, of_middleware)
         .route("/v1/batch", post(batch::serve))
         .route("/v1/records", get(listing::serve))
+        .route("/v1/flows", get(listing::serve))
         .route("/v1/status", get(cluster_status::serve))
         .route("/openapi.json", get(show_openapi))
         .route("/hapax/problems/{name}", get(explain))
@@ -308,13 +311,16 @@ async fn one(api: Arc<Api>, verb: Verb, caller: Identified, request: Request) ->
     };
     match asked.await {
         Ok((service, asked)) => {
+            let subject = WithStepKey::subject(&asked.request.ask);
             let answer = calls::answer(
                 &api.as_caller(&*service, caller, trace, version),
                 asked.request,
                 asked.wait_ms,
             )
             .await;
-            api.room.respond(status_codes::render(&answer, false))
+            api.room.respond(
+                status_codes::render(&answer, false).with(&WithStepKey::of(subject.as_ref(), &answer.reply)),
+            )
         }
         Err(refusal) => api.refuse(&refusal),
     }

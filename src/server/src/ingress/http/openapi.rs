@@ -5,7 +5,7 @@ use super::batch::{Answers, Batch};
 use super::cluster_status::Status;
 use super::middleware::bodies::{HttpClaim, HttpEnd, HttpResolve};
 use super::middleware::{Call, HttpReply};
-use super::requests::{Claim, Complete, Forget, Get, Release, Renew, Resolve, Verb};
+use super::requests::{Claim, Complete, Forget, Get, Release, Renew, Resolve, Step, Verb};
 use super::status_codes::Problem;
 use hapax_core::{StateKind, limits};
 use std::sync::LazyLock;
@@ -49,14 +49,21 @@ fn make() -> String {
     let batch = operation("batch", "Several calls in one request.", &Answers::name());
     let batch = batch.request_body(Some(body(&Batch::name()))).parameter(traceparent());
     let mut records = operation("records", "Lists records over all shards.", &Body::name());
+    let mut flows = operation("flows", "Lists the unfinished flows that have no holder.", &Body::name());
     for parameter in listing().into_iter().chain([traceparent()]) {
-        records = records.parameter(parameter);
+        if parameter.name != "state" {
+            flows = flows.parameter(parameter.clone());
+        }
+        if parameter.name != "due" {
+            records = records.parameter(parameter);
+        }
     }
     let status = operation("status", "Nodes, shards and leaders, as this node knows them.", &Status::name());
     let get = |operation: OperationBuilder| PathItem::new(HttpMethod::Get, operation);
     let paths = paths
         .path("/v1/batch", post(batch))
         .path("/v1/records", get(records))
+        .path("/v1/flows", get(flows))
         .path("/v1/status", get(status));
     let document = OpenApiBuilder::new().info(info).paths(paths).components(Some(components())).build();
     let mut document = serde_json::to_value(document).expect("the document has a JSON form");
@@ -69,6 +76,7 @@ fn about(verb: Verb) -> (String, &'static str) {
     match verb {
         Verb::Claim => (Claim::name().into(), "Asks for the right to run."),
         Verb::Renew => (Renew::name().into(), "Extends a lease, sets the mark, moves the checkpoint."),
+        Verb::Step => (Step::name().into(), "Ends a step of a flow, and goes on."),
         Verb::Complete => (Complete::name().into(), "Ends a claim with its outcome."),
         Verb::Release => (Release::name().into(), "Ends a claim without an outcome."),
         Verb::Resolve => (Resolve::name().into(), "Decides a claim in doubt."),
@@ -98,6 +106,7 @@ fn components() -> Components {
     let mut schemas = Vec::new();
     add::<Claim>(&mut schemas);
     add::<Renew>(&mut schemas);
+    add::<Step>(&mut schemas);
     add::<Complete>(&mut schemas);
     add::<Release>(&mut schemas);
     add::<Resolve>(&mut schemas);
@@ -167,7 +176,7 @@ fn traceparent() -> Parameter {
         .build()
 }
 
-fn listing() -> [Parameter; 5] {
+fn listing() -> [Parameter; 6] {
     let parameter = |name: &str, schema: ObjectBuilder, description: &str| {
         ParameterBuilder::new()
             .name(name)
@@ -187,6 +196,11 @@ fn listing() -> [Parameter; 5] {
             "state",
             text().enum_values(Some(states.map(StateKind::name))),
             "Only this state; default: all.",
+        ),
+        parameter(
+            "due",
+            ObjectBuilder::new().schema_type(Type::Boolean),
+            "Only those that this client's worker should claim now.",
         ),
         parameter("limit", limit, "The maximum number of records; default: 100."),
         parameter("page", text(), "The `next_page` of the previous answer."),

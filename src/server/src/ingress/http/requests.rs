@@ -4,6 +4,7 @@
 //! parser and its schema in the OpenAPI document, so the two cannot differ.
 
 use super::encoding::Encoding;
+use super::flow_bodies::{StepBegin, StepComplete, StepEnded, StepRelease, flow_of, next};
 use super::revision_number::RevisionNumber;
 use super::shared_fields::{
     ClaimTerms, Class, MetadataBody, OmittedBody, Pointers, VerdictBody, WhatIsLeft, address,
@@ -12,11 +13,12 @@ use super::shared_fields::{
 use super::strict_json::{Given, Member, Members, invalid, word};
 use crate::text::values;
 use hapax_client::first_sent;
+use hapax_core::flow::{FlowVerdict, StepAsk, StepCall};
 use hapax_core::request::{
     CompleteAsk, CorrectAsk, ForgetAsk, GetAsk, GiveUpAsk, ReleaseAsk, RenewAsk, ResolveAsk,
 };
 use hapax_core::{
-    Address, Ask, Fields, LogTime, Nonce, Reason, Refusal, Request, Revision, limits, seen_doubt,
+    Address, Ask, Fields, LogTime, Nonce, Reason, Refusal, Request, Revision, StepName, limits, seen_doubt,
 };
 use serde_json::value::RawValue;
 #[cfg(test)]
@@ -126,6 +128,34 @@ bodies! {
         mark: Option<bool>,
         /// The call has no effect after this log time, ms since 1970.
         not_after_ms: Option<u64>,
+        /// The caller's host and process, for operators; at most 128 bytes.
+        #[cfg_attr(test, schema(max_length = 128))]
+        holder: Option<String>,
+        /// It is a flow: its holder sends `step` for each step, and to end the claim.
+        flow: Option<bool>,
+        /// It is a worker's: only for the unfinished flow whose last token is this one. It needs no request.
+        #[cfg_attr(test, schema(pattern = "^[0-9]{1,19}$"))]
+        resumes: Option<String>,
+        /// The work is one transaction that inserts a row under `step_key`. After an unknown outcome it runs again.
+        transaction: Option<bool>,
+        /// The work is one call with `step_key`. After an unknown outcome it runs again for so long from its first grant, ms.
+        repeat_within_ms: Option<u64>,
+    }
+    /// Ends a step of a flow, and begins the next one, completes the flow or stops. It may be repeated.
+    Step {
+        /// The token of the grant.
+        #[cfg_attr(test, schema(pattern = "^[0-9]{1,19}$"))]
+        token: String,
+        /// How many steps this attempt has passed.
+        position: u16,
+        /// How the last of them has ended.
+        ended: Option<StepEnded>,
+        /// The step that comes next. Without this, `complete` and `release`, the reply has the flow's arguments.
+        begin: Option<StepBegin>,
+        /// Instead of `begin`: the outcome of the flow.
+        complete: Option<StepComplete>,
+        /// Instead of `begin`: this attempt has failed.
+        release: Option<StepRelease>,
     }
     /// Extends a lease, sets the mark, moves the checkpoint.
     Renew {
@@ -214,6 +244,10 @@ bodies! {
         replaces: Option<String>,
         /// With `release`: the `since_ms` of the doubt that was looked into. The reply is `changed` if it is dated later by now.
         since_ms: Option<u64>,
+        /// For a flow: the step that the verdict is about. The flow then goes on.
+        step: Option<String>,
+        /// Instead of `step`: the verdict is about the whole flow. `complete` ends it, and `release` lets it go on.
+        flow: Option<bool>,
         /// The reason, at most 512 bytes.
         #[cfg_attr(test, schema(max_length = 512))]
         reason: String,
@@ -257,6 +291,7 @@ bodies! {
 pub(super) enum Verb {
     Claim,
     Renew,
+    Step,
     Complete,
     Release,
     Resolve,
@@ -282,14 +317,23 @@ impl Member for Verb {
 
 impl Verb {
     /// Every verb.
-    pub(super) const ALL: [Self; 7] =
-        [Self::Claim, Self::Renew, Self::Complete, Self::Release, Self::Resolve, Self::Forget, Self::Get];
+    pub(super) const ALL: [Self; 8] = [
+        Self::Claim,
+        Self::Renew,
+        Self::Step,
+        Self::Complete,
+        Self::Release,
+        Self::Resolve,
+        Self::Forget,
+        Self::Get,
+    ];
 
     /// The stable name.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Claim => "claim",
             Self::Renew => "renew",
+            Self::Step => "step",
             Self::Complete => "complete",
             Self::Release => "release",
             Self::Resolve => "resolve",
@@ -312,6 +356,7 @@ impl Verb {
         let asked = match self {
             Self::Claim => Claim::read(from)?.ask(draw, now_ms),
             Self::Renew => Renew::read(from)?.ask(),
+            Self::Step => Step::read(from)?.ask(),
             Self::Complete => Complete::read(from)?.ask(),
             Self::Release => Release::read(from)?.ask(),
             Self::Resolve => Resolve::read(from)?.ask(),
@@ -360,10 +405,12 @@ impl Claim {
                 return Err(invalid(name, "is missing: a claim with mark needs it"));
             }
         }
-        let Self { nonce, lease_ms, wait_ms, label, trace, value, .. } = self;
+        let flow = flow_of(self.flow, self.resumes.as_deref(), self.transaction, self.repeat_within_ms)?;
+        let Self { nonce, lease_ms, wait_ms, label, trace, value, holder, .. } = self;
         let revision = Revision::optional(self.revision.map(|it| it.0), self.expect.map(|it| it.0))?;
-        let mut ask = ClaimTerms { nonce, lease_ms, wait_ms, first_sent_ms, label, trace, value }
-            .ask(address, print, draw)?;
+        let mut ask =
+            ClaimTerms { nonce, lease_ms, wait_ms, first_sent_ms, label, trace, value, holder, flow }
+                .ask(address, print, draw)?;
         (ask.revision, ask.mark) = (revision, mark);
         ask.resumable = self.mark.is_some();
         ask.dated = self.queued_at_ms.map(queued_at).transpose()?;
@@ -388,6 +435,19 @@ impl Renew {
             mark: self.mark.unwrap_or_default(),
         });
         Ok(at_once(ask, self.not_after_ms))
+    }
+}
+
+impl Step {
+    fn ask(self) -> Result<Asked, Refusal> {
+        let address = self.address()?;
+        let call = StepCall {
+            token: token(&self.token)?,
+            position: self.position.into(),
+            end: self.ended.map(StepEnded::end).transpose()?,
+            next: next(self.begin, self.complete, self.release)?,
+        };
+        Ok(at_once(Ask::Step(Box::new(StepAsk { address, call })), None))
     }
 }
 
@@ -462,6 +522,16 @@ impl Resolve {
             }
             let release = ResolveAsk { address, token, outcome: None, retention_ms: None, reason };
             seen_doubt::unless_later(release, self.since_ms.map(LogTime))
+        };
+
+        let ask = match (ask, self.step, self.flow.unwrap_or_default()) {
+            (ask, None, false) => ask,
+            (_, Some(_), true) => return Err(invalid("flow", "must not be combined with step")),
+            (Ask::Resolve(resolve), step, _) => Ask::ResolveFlow(Box::new(FlowVerdict {
+                resolve,
+                step: step.map(StepName::new).transpose()?,
+            })),
+            _ => return Err(invalid("step", "and flow must not be combined with replaces or since_ms")),
         };
         Ok(at_once(ask, self.not_after_ms))
     }

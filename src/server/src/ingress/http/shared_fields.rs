@@ -5,10 +5,11 @@ use super::strict_json::{Member, Members, invalid, word};
 use crate::text::values;
 use hapax_client::fingerprint::Print;
 use hapax_core::command::ForgetMode;
+use hapax_core::flow::FlowAsk;
 use hapax_core::request::ClaimAsk;
 use hapax_core::{
-    Address, Dated, Fields, Key, Label, LogTime, Metadata, Nonce, Omitted, Operation, Outcome, OutcomeClass,
-    Payload, Refusal, Tenant, Token, Trace, limits,
+    Address, Dated, Fields, HolderName, Key, Label, LogTime, Metadata, Nonce, Omitted, Operation, Outcome,
+    OutcomeClass, Payload, Refusal, Tenant, Token, Trace, limits,
 };
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -41,6 +42,7 @@ macro_rules! words {
         }
     )+};
 }
+pub(super) use words;
 
 words! {
     /// How an operation ended.
@@ -179,6 +181,8 @@ pub(super) struct ClaimTerms {
     pub(super) label: Option<String>,
     pub(super) trace: Option<String>,
     pub(super) value: Option<String>,
+    pub(super) holder: Option<String>,
+    pub(super) flow: Option<FlowAsk>,
 }
 
 impl ClaimTerms {
@@ -214,6 +218,8 @@ impl ClaimTerms {
             resumable: false,
             dated: None,
             is_lasting: false,
+            holder: self.holder.map(HolderName::new).transpose()?,
+            flow: self.flow,
         })
     }
 }

@@ -4,6 +4,7 @@
 //! will have none. `Retry-After` is present if and only if the same request may still succeed later.
 
 use super::answers::{Body, Witness};
+use hapax_core::reply::{InDoubtReply, InFlight};
 use hapax_core::{Answer, ErrorCode, OutcomeClass, Refusal, Reply};
 use serde::Serialize;
 #[cfg(test)]
@@ -266,6 +267,18 @@ pub(super) fn render_as(answer: &Answer, body: fn(&Reply) -> Body, in_batch: boo
 fn advice(reply: &Reply) -> Option<String> {
     let usual = || find(reply.name()).map_or("", |kind| kind.advice);
     match reply {
+        Reply::InFlight(InFlight { flow: Some(it), .. }) => Some(match it.is_blocked {
+            true => format!("The flow is blocked, and needs other code or an operator: {}.", it.cause),
+            false => {
+                format!("The flow is unfinished, and a retry or a worker goes on with it: {}.", it.cause)
+            }
+        }),
+        Reply::InDoubt(InDoubtReply { flow: Some(it), .. }) => Some(match &it.step {
+            Some(step) => {
+                format!("The step `{step}` is in doubt: {}. Find out, then resolve that step.", it.cause)
+            }
+            None => format!("The whole flow is in doubt: {}. Find out, then resolve the flow.", it.cause),
+        }),
         Reply::InDoubt(doubt) => Some(match doubt.revision {
             Some(revision) => {
                 format!("Revision {revision} is in doubt, and no other one runs meanwhile. {}", usual())
@@ -311,6 +324,7 @@ fn problem(
         {
             "the key may have run before records were lost, or in another region"
         }
+        About::Reply(body) if body.is_unfinished_flow() => "the flow has not ended",
         _ => find(name).map_or("", |kind| kind.title),
     };
     let text =
@@ -333,6 +347,7 @@ fn status(reply: &Reply) -> u16 {
         Reply::Replayed(it) if it.class != OutcomeClass::Success => 409,
         Reply::Replayed(_)
         | Reply::Renewed(_)
+        | Reply::Step(_)
         | Reply::Completed(_)
         | Reply::AlreadyCompleted
         | Reply::Released

@@ -169,6 +169,42 @@ impl Member for Given {
     }
 }
 
+/// Defines objects that may be members of each other.
+macro_rules! objects {
+    ($($(#[$doc:meta])* $name:ident { $($(#[$field_doc:meta])* $field:ident: $type:ty,)* })+) => {$(
+        $(#[$doc])*
+        #[cfg_attr(test, derive(ToSchema))]
+        #[cfg_attr(test, serde(deny_unknown_fields))]
+        pub(in crate::ingress::http) struct $name {
+            $($(#[$field_doc])* pub(super) $field: $type,)*
+        }
+
+        impl $name {
+            pub(super) fn read(mut members: Members<'_>) -> Result<Self, Refusal> {
+                $(let $field = members.take(stringify!($field));)*
+                // Check this first: a misspelt member is the most likely cause of other errors.
+                members.end()?;
+                Ok(Self { $($field: $field?,)* })
+            }
+        }
+
+        impl Member for $name {
+            fn read(raw: &RawValue) -> Result<Self, &'static str> {
+                Self::read_as("", raw).map_err(|_| "is not the expected object")
+            }
+
+            fn read_as(name: &str, raw: &RawValue) -> Result<Self, Refusal> {
+                Self::read(Members::read(raw.get(), name)?).map_err(|refusal| Refusal {
+                    field: refusal.field.as_ref().map(|field| format!("{name}.{field}")),
+                    text: format!("{name}.{}", refusal.text),
+                    ..refusal
+                })
+            }
+        }
+    )+};
+}
+pub(super) use objects;
+
 /// A violation of the rules for all objects.
 enum Broken {
     Repeated(String),

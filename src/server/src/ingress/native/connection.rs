@@ -68,7 +68,7 @@ pub(super) async fn run<S: Service>(
     let principal = caller.principal.clone();
     let distrusted = caller.until_distrusted(Arc::clone(security));
     let open = Arc::new(AtomicBool::new(true));
-    let caller = Caller::known(principal, (origin, usage), Box::new(sink(&outbox, shared)), open);
+    let caller = Caller::known(principal, (origin, usage), Box::new(sink(&outbox, shared, version)), open);
     let (mut reading, writing) = tokio::io::split(stream);
     let mut reader = Reader {
         shared,
@@ -193,12 +193,16 @@ fn within_rate(security: &Security, caller: &Caller, requests: usize) -> usize {
     rate.map_or(requests, |rate| usage.may_call(requests, rate, Instant::now()))
 }
 
-fn sink<S: Service>(outbox: &Arc<Outbox>, shared: &Arc<Shared<S>>) -> Sink {
+fn sink<S: Service>(outbox: &Arc<Outbox>, shared: &Arc<Shared<S>>, version: u16) -> Sink {
     let shared = Arc::clone(shared);
     let answered = move |calls| {
         shared.in_flight.fetch_sub(calls, Ordering::AcqRel);
     };
-    Sink { outbox: Arc::clone(outbox), answered: Box::new(answered) }
+    Sink {
+        outbox: Arc::clone(outbox),
+        answered: Box::new(answered),
+        knows_flows: Addition::Flows.is_in(version),
+    }
 }
 
 /// The reading side of a connection.

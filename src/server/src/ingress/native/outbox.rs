@@ -1,7 +1,7 @@
 //! The queue of replies for a connection's writer.
 
 use crate::service::{REPLY_BYTES, payload_bytes};
-use hapax_core::{Answer, Blob, Refusal};
+use hapax_core::{Answer, Blob, Refusal, Reply};
 use hapax_raft::base::call::ReplySink;
 use hapax_raft::base::client_usage::{Usage, Used};
 use hapax_wire::client::admin::{AdminReply, PART_BYTES};
@@ -208,10 +208,20 @@ pub(super) struct Sink {
     pub(super) outbox: Arc<Outbox>,
     /// Called with the number of answered calls, for the count over all connections.
     pub(super) answered: Box<dyn Fn(usize) + Send + Sync>,
+    /// Whether the client can read a flow and a holder in a view.
+    pub(super) knows_flows: bool,
 }
 
 impl ReplySink for Sink {
-    fn deliver(&self, answers: Vec<(u64, Answer)>) {
+    fn deliver(&self, mut answers: Vec<(u64, Answer)>) {
+        for (_, answer) in answers.iter_mut().filter(|_| !self.knows_flows) {
+            match &mut answer.reply {
+                Reply::State(view) => view.drop_flow(),
+                Reply::Page(page) => page.rows.iter_mut().for_each(|row| row.view.drop_flow()),
+                _ => {}
+            }
+        }
+
         let count = answers.len();
         let bytes = answers.iter().map(|(_, answer)| REPLY_BYTES + payload_bytes(answer)).sum();
         self.outbox.add(answers.into_iter().map(|(id, answer)| Item::Answer(id, answer)), bytes);

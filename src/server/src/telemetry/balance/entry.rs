@@ -3,6 +3,7 @@
 use crate::telemetry::meaning::goes_to_leader;
 use crate::telemetry::report::{Counts, Group};
 use hapax_core::Reply;
+use hapax_core::command::Claim;
 use hapax_raft::base::grant_event::{GrantEnd, GrantEvent};
 use hapax_raft::base::served::Served;
 
@@ -22,6 +23,8 @@ impl Entry {
         let reply = &served.answer.reply;
         let (group, name) = match (served.verb, reply) {
             _ if goes_to_leader(reply) => return None,
+            // A worker is no second caller.
+            _ if served.claim.is_some_and(Claim::is_of_worker) => return None,
             (_, Reply::Granted(it)) if it.shadow_of.is_some() => (Group::Unprotected, "observe"),
             (_, Reply::Granted(it)) if it.token.is_none() => (Group::Unprotected, "off"),
             (_, Reply::Granted(it)) if it.recovered => (Group::Granted, "repeated"),
@@ -31,8 +34,8 @@ impl Entry {
             (_, Reply::Replayed(it)) if it.result.kept().is_none() => (Group::Stopped, "without_result"),
             ("claim", _) => (Group::Stopped, reply.name()),
             ("complete", Reply::Fenced | Reply::Conflict) => (Group::HolderRefused, reply.name()),
-            ("renew", Reply::Fenced) => (Group::HolderRefused, "lease_lost"),
-            ("renew" | "complete" | "release", Reply::Error(refusal)) => {
+            ("renew" | "step", Reply::Fenced) => (Group::HolderRefused, "lease_lost"),
+            ("renew" | "step" | "complete" | "release", Reply::Error(refusal)) => {
                 (Group::HolderRefused, refusal.code.name())
             }
             _ => return None,

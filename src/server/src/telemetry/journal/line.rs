@@ -85,6 +85,7 @@ pub(super) fn is_notable(reply: &Reply) -> bool {
         | Reply::Page(_)
         | Reply::Imported(_)
         | Reply::Exists(_)
+        | Reply::Step(_)
         | Reply::Exported(_) => false,
         Reply::InFlight(_)
         | Reply::Mismatch(_)
@@ -194,6 +195,7 @@ fn words(served: &Served<'_>, reply: &Reply, out: &mut String) -> fmt::Result {
         | Reply::Forgotten
         | Reply::Changed
         | Reply::Page(_)
+        | Reply::Step(_)
         | Reply::Exported(_) => "",
     };
     out.write_str(text)

@@ -94,6 +94,7 @@ fn granted() -> Granted {
         shadow_of: None,
         previous: None,
         marked: false,
+        flow: None,
     }
 }
 

@@ -253,6 +253,20 @@ fn of_protocol(families: &mut Families, groups: &[GroupStats]) {
     let help = "Shows, on the leader, the age of the shard's oldest claim in doubt, in seconds; 0 if there \
              is none.";
     families.labelled(Kind::Gauge, "hapax_claims_in_doubt_oldest_age_seconds", help, oldest);
+    let flows = led.iter().flat_map(|it| {
+        let states = [
+            ("unfinished", it.flows.unfinished),
+            ("blocked", it.flows.blocked),
+            ("overdue", it.flows.overdue),
+        ];
+        states.map(|(state, count)| ([shard(it), vec![("state", state.to_owned())]].concat(), float(count)))
+    });
+    let help = "Shows, on the leader, the shard's flows that have begun and have no holder: all of them as unfinished; and of \
+             those, the ones that are blocked, and the ones that are overdue, since no worker has taken them for a minute.";
+    families.labelled(Kind::Gauge, "hapax_flows", help, flows);
+    let oldest = led.iter().map(|it| (shard(it), seconds(it.flows.oldest_ms)));
+    let help = "Shows, on the leader, the age of the shard's oldest unfinished flow, in seconds; 0 if there is none.";
+    families.labelled(Kind::Gauge, "hapax_flows_oldest_age_seconds", help, oldest);
     let records = led.iter().flat_map(|it| {
         let counts = it.records.counts;
         let states = [

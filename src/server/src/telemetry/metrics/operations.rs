@@ -8,8 +8,8 @@ use hapax_core::{ErrorCode, Refusal, Reply};
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Registry};
 
 /// The verbs, by their stable names.
-const VERBS: [&str; 10] =
-    ["claim", "renew", "complete", "release", "resolve", "forget", "get", "list", "import", "export"];
+const VERBS: [&str; 11] =
+    ["claim", "renew", "complete", "release", "resolve", "forget", "get", "list", "import", "export", "step"];
 
 /// Upper bounds of the latency buckets, s: from an answer out of memory to the longest wait.
 const LATENCY_BUCKETS: [f64; 18] = [

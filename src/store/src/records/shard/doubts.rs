@@ -1,4 +1,4 @@
-//! The records in doubt, from their index.
+//! The records in doubt and the unfinished flows, from their index.
 //!
 //! Contract: a page reads only the records that it returns, and a count reads none.
 
@@ -6,6 +6,7 @@ use super::ShardRecords;
 use crate::codec::meta::AppliedMeta;
 use crate::codec::record::decode_record;
 use crate::records::error::StoreError;
+use crate::records::flow_index::FlowCounts;
 use crate::records::scan::{Ranges, ScanPage};
 use hapax_core::regions::{Duty, Prefix};
 use hapax_core::{Address, LogTime, limits};
@@ -13,6 +14,14 @@ use std::sync::Arc;
 
 /// The number of addresses in doubt that one page considers: apply waits meanwhile.
 const CONSIDERED_MAX: usize = 4 * limits::LIST_ROWS as usize;
+
+/// What a page takes from the index, and as of when; by default that is the applied log time.
+#[derive(Clone, Copy)]
+enum Wanted {
+    Doubts(Option<LogTime>),
+    Flows(LogTime),
+    DueFlows(LogTime),
+}
 
 impl ShardRecords {
     /// Like [`ShardRecords::scan_at`], but only the records that are in doubt at the log time of that position, and whose
@@ -27,7 +36,7 @@ impl ShardRecords {
         limit: usize,
         is_wanted: impl Fn(&Address) -> bool,
     ) -> Result<(ScanPage, AppliedMeta), StoreError> {
-        self.scan_index(prefixes, after, (limit, None), is_wanted)
+        self.scan_index(prefixes, after, (limit, Wanted::Doubts(None)), is_wanted)
     }
 
     /// The same with the records whose doubt begins later: those of another region may be ahead of this shard's log time.
@@ -40,27 +49,56 @@ impl ShardRecords {
         after: Option<&[u8]>,
         limit: usize,
     ) -> Result<(ScanPage, AppliedMeta), StoreError> {
-        self.scan_index(prefixes, after, (limit, Some(LogTime(u64::MAX))), |_| true)
+        self.scan_index(prefixes, after, (limit, Wanted::Doubts(Some(LogTime(u64::MAX)))), |_| true)
+    }
+
+    /// Like [`ShardRecords::scan_doubts_at`], for the unfinished flows that have no holder at `now`, or only those that are due.
+    ///
+    /// # Errors
+    /// As for [`ShardRecords::scan`].
+    pub fn scan_flows_at(
+        &self,
+        (prefixes, after): (&[Vec<u8>], Option<&[u8]>),
+        limit: usize,
+        (now, only_due): (LogTime, bool),
+        is_wanted: impl Fn(&Address) -> bool,
+    ) -> Result<(ScanPage, AppliedMeta), StoreError> {
+        let wanted = if only_due { Wanted::DueFlows(now) } else { Wanted::Flows(now) };
+        self.scan_index(prefixes, after, (limit, wanted), is_wanted)
+    }
+
+    /// Counts the unfinished flows at a log time, except those of a route whose home is elsewhere.
+    #[must_use]
+    pub fn flow_counts(&self, now: LogTime) -> FlowCounts {
+        let state = self.state.lock();
+        let route_of = |address: &Address| state.applied.routes.table.as_ref()?.find(address);
+        state
+            .doubt
+            .flows
+            .counts(now, |address| route_of(address).is_none_or(|it| matches!(it.duty, Duty::Home(_))))
     }
 
     fn scan_index(
         &self,
         prefixes: &[Vec<u8>],
         after: Option<&[u8]>,
-        (limit, at): (usize, Option<LogTime>),
+        (limit, wanted): (usize, Wanted),
         is_wanted: impl Fn(&Address) -> bool,
     ) -> Result<(ScanPage, AppliedMeta), StoreError> {
         let ranges = Ranges::new(prefixes, after);
         let (view, (chosen, next, applied)) = self.view_with(|state| {
             let mut chosen = Vec::new();
-            let last = (1..).zip(state.doubt.within(&ranges, at.unwrap_or(state.applied.time))).find(
-                |(considered, address)| {
-                    if is_wanted(address) {
-                        chosen.push(((*address).clone(), state.overlay.change(address)));
-                    }
-                    chosen.len() >= limit.max(1) || *considered >= CONSIDERED_MAX
-                },
-            );
+            let addresses: Box<dyn Iterator<Item = &Address>> = match wanted {
+                Wanted::Doubts(at) => Box::new(state.doubt.within(&ranges, at.unwrap_or(state.applied.time))),
+                Wanted::Flows(now) => Box::new(state.doubt.flows.stopped(&ranges, now).into_iter()),
+                Wanted::DueFlows(now) => Box::new(state.doubt.flows.due(&ranges, now).into_iter()),
+            };
+            let last = (1..).zip(addresses).find(|(considered, address)| {
+                if is_wanted(address) {
+                    chosen.push(((*address).clone(), state.overlay.change(address)));
+                }
+                chosen.len() >= limit.max(1) || *considered >= CONSIDERED_MAX
+            });
             (chosen, last.map(|(_, address)| address.canonical().to_vec()), state.applied.clone())
         })?;
         let mut rows = Vec::with_capacity(chosen.len());

@@ -257,6 +257,8 @@ pub(crate) fn claim(key: u64, nonce: u64, lease_ms: u64) -> Command {
             dated: None,
             lacks_id: false,
             gaps: None,
+            flow: None,
+            holder: None,
         }),
     )
 }

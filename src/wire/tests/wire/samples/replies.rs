@@ -40,6 +40,7 @@ pub(crate) fn granted() -> Granted {
         shadow_of: Some(Box::new(Reply::TooOld)),
         previous: None,
         marked: false,
+        flow: None,
     }
 }
 
@@ -78,6 +79,8 @@ pub(crate) fn view() -> View {
                 principal: Principal::new("alice").unwrap(),
                 reason: reason(),
             }),
+            flow: None,
+            holder: None,
         }),
         imported: false,
         revisions: None,
@@ -107,7 +110,13 @@ pub(crate) fn replies() -> Vec<Reply> {
     let time = LogTime(1_795_000_000_000);
     vec![
         Reply::Granted(granted()),
-        Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 900, retry_after_ms: 300, revision: None }),
+        Reply::InFlight(InFlight {
+            attempt: 1,
+            lease_left_ms: 900,
+            retry_after_ms: 300,
+            revision: None,
+            flow: None,
+        }),
         Reply::Mismatch(Mismatch { algorithm: false, fields: vec!["amount".into()], revision: false }),
         Reply::Ended(Ended::Lapsed),
         Reply::InDoubt(InDoubtReply {
@@ -116,6 +125,7 @@ pub(crate) fn replies() -> Vec<Reply> {
             since: time,
             checkpoint: "step 2".into(),
             revision: None,
+            flow: None,
         }),
         Reply::Replayed(replayed()),
         Reply::Spent(SpentReply { class: Some(OutcomeClass::Error), completed_at: time }),

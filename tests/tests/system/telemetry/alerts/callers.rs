@@ -49,6 +49,32 @@ mod long {
 
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "run by .ci/run full"]
+    async fn a_blocked_flow_has_no_worker_and_grows_old() -> Result<()> {
+        let cluster = TestCluster::start(program!(), Spec::nodes(1).shards(1)).await?;
+        let mut prometheus = Prometheus::start(&cluster, None).await?;
+        let alerts = ["HapaxFlowBlocked", "HapaxFlowOld", "HapaxFlowWithoutWorker"];
+        prometheus.silent(&alerts).await?;
+
+        let charge = Charge::new(&cluster, "acme", "order-991");
+        let token =
+            charge.call("claim", json!({"request": 1, "flow": true}), "granted").await?["token"].take();
+        let begin = json!({"name": "row", "kind": "transaction", "arguments": 1});
+        charge.call("step", json!({"token": token, "position": 0, "begin": begin}), "step").await?;
+        let release = json!({"token": token, "position": 1, "release": {"blocked": true}});
+        charge.call("step", release, "in_flight").await?;
+        for alert in alerts {
+            prometheus.firing(&[alert]).await?;
+        }
+
+        let verdict = json!({"token": token, "flow": true, "verdict": "complete", "reason": "by hand"});
+        charge.call("resolve", verdict, "resolved").await?;
+        prometheus.silent(&alerts).await?;
+        prometheus.finish("flow").await?;
+        cluster.finish()
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run full"]
     async fn a_client_sends_all_its_requests_with_one_key() -> Result<()> {
         let spec =
             Spec::nodes(1).shards(3).extra(NAMED).extra("[anomaly]\nminute_ms = 1000\nbucket_ms = 1000");

@@ -16,7 +16,7 @@ use anyhow::{Context as _, Result, ensure};
 use std::path::{Path, PathBuf};
 
 /// The alerts that each drill must see silent, then firing from their real cause, then silent again.
-const PROVOKED: [(&str, &[&str]); 13] = [
+const PROVOKED: [(&str, &[&str]); 14] = [
     (
         "outage",
         &[
@@ -42,6 +42,7 @@ const PROVOKED: [(&str, &[&str]); 13] = [
         &["HapaxReplicaQuarantined", "HapaxReplicaStopped", "HapaxShouldNotHappen", "HapaxPlannerPaused"],
     ),
     ("doubt", &["HapaxClaimsInDoubt", "HapaxClaimInDoubtForLong", "HapaxConflictWithResolve"]),
+    ("flow", &["HapaxFlowBlocked", "HapaxFlowWithoutWorker", "HapaxFlowOld"]),
     ("constant key", &["HapaxAnomaly", "HapaxUnlikeItsHistory"]),
     ("gateway", &["HapaxGatewayUnprotected", "HapaxGatewayDown"]),
     (

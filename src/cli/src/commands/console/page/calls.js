@@ -6,7 +6,7 @@
 /** @typedef {{ region: string | null, token: string, state: string, outcome: string | null, is_verdict: boolean, since_ms: number }} Run */
 /**
  * @typedef {Named & { kind: "doubt" | "erased" | "conflict", token: string, version: string, since_ms: number,
- *   value: Amount | null, label: string | null, reason: string, runs: Run[] | null }} Item
+ *   value: Amount | null, label: string | null, reason: string, step: string | null, runs: Run[] | null }} Item
  */
 /** @typedef {{ node: string, why: string }} Missing */
 /** @typedef {{ draw: () => unknown, againMs?: number, more?: () => Promise<void> }} View */

@@ -4,6 +4,7 @@
 /**
  * @typedef {{ state: string, token: string, attempt: number, since_ms: number | null, until_ms: number | null, marked: boolean,
  *   outcome: string | null, label?: string | null, value?: string | null, first_trace?: string | null, release_reason?: string,
+ *   flow?: { form: string, blocked: boolean, steps: { name: string, status: string }[] }, holder?: { name: string, granted_at_ms: number },
  *   metadata?: { status: number | null }, resolution?: null | { at_ms: number, principal: string, reason: string } }} KeyRecord
  * @typedef {{ node: string, at_ms: number, until_ms: number, count: number, verb: string, reply: string, detail: string, client: string,
  *   from: string | null, trace: string | null }} AnswerLine
@@ -51,6 +52,9 @@ function recordSection({ record, doubt, ...found }) {
       ["Until", record.until_ms && dateOf(record.until_ms)],
       ["Attempt", `${record.attempt}, with the token ${record.token}${record.marked ? ", past its point of no return" : ""}`],
       ["Amount", record.value], ["Label", record.label], ["Holder's reason", record.release_reason], ["Trace", record.first_trace],
+      ["Holder", record.holder && named(`${record.holder.name}, since ${dateOf(record.holder.granted_at_ms)}`)],
+      [record.flow?.blocked ? "Steps, blocked" : "Steps",
+        record.flow?.form === "steps" && named(record.flow.steps.map((step) => `${step.name}: ${spaced(step.status)}`).join(", "))],
       ["HTTP status", record.metadata?.status],
       ["Checkpoint", found.checkpoint && block(found.checkpoint)], ["Result", found.result && block(found.result)],
       ["Not shown", !found.is_readable && "Checkpoint and result need the role reader."],

@@ -33,7 +33,7 @@ const verdictDialog = /** @type {HTMLDialogElement} */ (element("verdict"));
 const hasResult = (verdict) => verdict === "happened" || verdict === "refused";
 /** @type {(item: Item) => unknown} */
 const itemLine = (item) => [el("b", {}, named(keyText(item))), soft(" · ", named(item.tenant), " · ", named(item.operation)),
-  item.value && [soft(" · "), money(item.value)]];
+  item.step && [soft(" · step "), el("b", {}, named(item.step))], item.value && [soft(" · "), money(item.value)]];
 /** @type {(run: Run) => string} */
 const runLine = (run) =>
   `${spaced(run.outcome ?? run.state)}${run.is_verdict ? " by a verdict" : ""} in ${run.region ?? "a former region"}, ${dateOf(run.since_ms)}, token ${run.token}`;
@@ -90,6 +90,7 @@ function confirmationForm({ verdict, reason, status: httpStatus, items }, gaps) 
   const { title, next, tone } = VERDICTS[verdict];
   return el("form", { id: "confirmation", tabindex: -1, "aria-label": "Confirm" },
     notice(tone, `${title}.`, next),
+    items.some((item) => item.step) && notice("warn", "In a flow, this holds for the named step alone.", "The flow then goes on."),
     gaps.map((gap) => notice("warn", "Take care.", gap)),
     el("ul", { class: "stack" }, items.map((item) => el("li", {}, itemLine(item), hasResult(verdict) &&
       (item.kind === "erased" ? el("p", {}, "It was erased, so retries get spent and no result.") : block(item.result))))),

@@ -2,7 +2,7 @@
 
 use super::ReplicaView;
 use super::waiting::Waiting;
-use crate::shard::serve::call::Work;
+use crate::shard::serve::call::{RangeRead, Work};
 use hapax_core::facts::Facts;
 use hapax_core::{Address, LogTime, ReadAt, Record, Reply, State, StateKind, Token};
 use hapax_store::records::AppliedMeta;
@@ -115,6 +115,8 @@ pub fn decide(
                 },
             }
         }
+        // Workers ask all the time, and their claims decide.
+        Work::List(read) if matches!(**read, RangeRead::Flows(..)) => Decision::Page,
         Work::List(_) if lags() => Decision::Tick,
         Work::List(_) => Decision::Page,
     }

@@ -33,6 +33,7 @@ impl From<&Reply> for Body {
                 lease_left_ms: it.lease_left_ms,
                 retry_after_ms: it.retry_after_ms,
                 revision: digits(it.revision),
+                unfinished: it.flow.as_deref().map(Into::into),
             }),
             Reply::Mismatch(it) => Self::Mismatch(Mismatch {
                 algorithm: it.algorithm,
@@ -45,7 +46,16 @@ impl From<&Reply> for Body {
                 let (checkpoint, checkpoint_encoding) = encoding::text(it.checkpoint.as_slice());
                 let (token, attempt, since_ms) = (it.token.to_string(), it.attempt, it.since.0);
                 let revision = digits(it.revision);
-                Self::InDoubt(InDoubt { token, attempt, since_ms, checkpoint, checkpoint_encoding, revision })
+                Self::InDoubt(InDoubt {
+                    token,
+                    attempt,
+                    since_ms,
+                    checkpoint,
+                    checkpoint_encoding,
+                    revision,
+                    step_key: None,
+                    unfinished: it.flow.as_deref().map(Into::into),
+                })
             }
             Reply::Replayed(it) => Self::Replayed(it.into()),
             Reply::Spent(it) => Self::Spent(Spent {
@@ -65,6 +75,7 @@ impl From<&Reply> for Body {
             Reply::Completed(it) => {
                 Self::Completed(Completed { late: it.late, expires_at_ms: it.expires_at.0 })
             }
+            Reply::Step(it) => Self::Step(Box::new(it.as_ref().into())),
             Reply::AlreadyCompleted => Self::AlreadyCompleted,
             Reply::Conflict => Self::Conflict,
             Reply::Released => Self::Released,
@@ -95,6 +106,11 @@ fn digits(revision: Option<u64>) -> Option<String> {
 }
 
 impl Body {
+    /// Whether it says that a flow has no holder, and has not ended.
+    pub(in crate::ingress::http) fn is_unfinished_flow(&self) -> bool {
+        matches!(self, Self::InFlight(InFlight { unfinished: Some(_), .. }))
+    }
+
     /// A reply without the result that it may have.
     pub(in crate::ingress::http) fn without_result(reply: &Reply) -> Self {
         let Reply::Replayed(it) = reply else { return reply.into() };
@@ -121,6 +137,8 @@ impl From<&reply::Granted> for Granted {
             shadow_of: it.shadow_of.as_ref().map(|reply| Box::new(Body::from(reply.as_ref()))),
             marked: it.marked,
             previous: digits(it.previous),
+            step_key: None,
+            flow: it.flow.as_deref().map(Into::into),
         }
     }
 }
@@ -139,7 +157,7 @@ impl From<&reply::Replayed> for Replayed {
 }
 
 impl Kept {
-    fn of(result: &Payload, metadata: &outcome::Metadata) -> Self {
+    pub(super) fn of(result: &Payload, metadata: &outcome::Metadata) -> Self {
         let shown = result
             .kept()
             .map(|bytes| encoding::typed(bytes.as_slice(), metadata.content_type.as_deref()))
@@ -199,6 +217,8 @@ impl Detail {
                 reason: it.reason.as_str().to_owned(),
             }),
             release_reason: view.release_reason().map(str::to_owned),
+            flow: it.flow.as_deref().map(Into::into),
+            holder: it.holder.as_deref().map(Into::into),
         }
     }
 }
@@ -212,6 +232,7 @@ impl From<&view::Row> for Row {
             key,
             key_encoding,
             time_ms: None,
+            step_key: it.step_key().map(|key| key.to_string()),
             state: (&it.view).into(),
         }
     }

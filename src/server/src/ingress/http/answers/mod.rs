@@ -5,8 +5,12 @@
 //! JSON parsers keep only 53. The OpenAPI document is generated from these types.
 
 mod convert;
+mod flows;
+
+pub(super) use flows::WithStepKey;
 
 use super::encoding::{Encoding, Shown};
+use flows::{FlowGrant, Journal, LastHolder, StepAction, Stopped};
 use serde::Serialize;
 #[cfg(test)]
 use utoipa::ToSchema;
@@ -39,6 +43,8 @@ pub enum Body {
     RevisionConflict(RevisionConflict),
     /// renew: the lease was extended.
     Renewed(Renewed),
+    /// step: what to do about the step that the holder has reached.
+    Step(Box<StepAction>),
     /// complete: the outcome is stored.
     Completed(Completed),
     /// complete: the same outcome was already stored.
@@ -103,6 +109,12 @@ pub struct Granted {
     /// For a claim with a revision: the highest one that succeeded before; absent if none is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     previous: Option<String>,
+    /// The key to give to a provider: the same for each attempt, and for a doubt. Only the HTTP API has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    step_key: Option<String>,
+    /// For the claim of a flow or of a one-step form.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    flow: Option<FlowGrant>,
 }
 
 /// Another caller is running the operation.
@@ -118,6 +130,9 @@ pub struct InFlight {
     /// The revision that is running, which may be another than the caller's.
     #[serde(skip_serializing_if = "Option::is_none")]
     revision: Option<String>,
+    /// For a call of a flow: why that is unfinished, although nobody holds it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unfinished: Option<Stopped>,
 }
 
 /// This key was used for a different request.
@@ -177,6 +192,12 @@ pub struct InDoubt {
     /// The revision in doubt, which may be another than the caller's.
     #[serde(skip_serializing_if = "Option::is_none")]
     revision: Option<String>,
+    /// The key to give to a provider: the same for each attempt, and for a doubt. Only the HTTP API has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    step_key: Option<String>,
+    /// For a call of a flow: what is in doubt.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unfinished: Option<Stopped>,
 }
 
 /// The operation ran; this is its result.
@@ -343,6 +364,12 @@ pub(crate) struct Detail {
     /// Why the last holder released its claim, while the record is open or in doubt because of that.
     #[serde(skip_serializing_if = "Option::is_none")]
     release_reason: Option<String>,
+    /// Its steps, if it is a flow that has not ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    flow: Option<Journal>,
+    /// Who got the last grant, until the record ends.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    holder: Option<LastHolder>,
 }
 
 /// The resolution of a claim that was in doubt.
@@ -367,7 +394,7 @@ pub struct Page {
     pub rows: Vec<Row>,
     /// Whether there are more.
     pub more: bool,
-    /// Shards whose records are missing; the HTTP API answers with an error instead.
+    /// Shards whose records are missing; the HTTP API answers with an error instead, except to a worker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed_shards: Option<Vec<u32>>,
     /// The value to send as `page` for the next records; absent at the end.
@@ -391,6 +418,9 @@ pub struct Row {
     /// The log time of its shard when it was read, ms since 1970.
     #[serde(skip_serializing_if = "Option::is_none")]
     time_ms: Option<u64>,
+    /// For a doubt: the key that its work got for the provider.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    step_key: Option<String>,
     #[serde(flatten)]
     state: State,
 }

@@ -6,49 +6,15 @@
 use super::messages::Base64;
 use crate::ingress::http::encoding::Encoding;
 use crate::ingress::http::shared_fields::ClaimTerms;
-use crate::ingress::http::strict_json::{Given, Member, Members, invalid};
+use crate::ingress::http::strict_json::{Given, Member, Members, invalid, objects};
 use crate::text::values;
 use hapax_client::http_rules::{KeyPlaces, Options, Route};
+use hapax_core::flow::FlowAsk;
 use hapax_core::{LogTime, Refusal};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 #[cfg(test)]
 use utoipa::ToSchema;
-
-/// Defines objects that may be members of each other.
-macro_rules! objects {
-    ($($(#[$doc:meta])* $name:ident { $($(#[$field_doc:meta])* $field:ident: $type:ty,)* })+) => {$(
-        $(#[$doc])*
-        #[cfg_attr(test, derive(ToSchema))]
-        #[cfg_attr(test, serde(deny_unknown_fields))]
-        pub(in crate::ingress::http) struct $name {
-            $($(#[$field_doc])* pub(super) $field: $type,)*
-        }
-
-        impl $name {
-            pub(super) fn read(mut members: Members<'_>) -> Result<Self, Refusal> {
-                $(let $field = members.take(stringify!($field));)*
-                // Check this first: a misspelt member is the most likely cause of other errors.
-                members.end()?;
-                Ok(Self { $($field: $field?,)* })
-            }
-        }
-
-        impl Member for $name {
-            fn read(raw: &RawValue) -> Result<Self, &'static str> {
-                Self::read_as("", raw).map_err(|_| "is not the expected object")
-            }
-
-            fn read_as(name: &str, raw: &RawValue) -> Result<Self, Refusal> {
-                Self::read(Members::read(raw.get(), name)?).map_err(|refusal| Refusal {
-                    field: refusal.field.as_ref().map(|field| format!("{name}.{field}")),
-                    text: format!("{name}.{}", refusal.text),
-                    ..refusal
-                })
-            }
-        }
-    )+};
-}
 
 objects! {
     /// Asks for the right to run the handler of an HTTP request.
@@ -84,6 +50,10 @@ objects! {
         mark: Option<bool>,
         /// With `mark`: the claim has no effect after this log time, ms since 1970.
         not_after_ms: Option<u64>,
+        /// As in a claim.
+        holder: Option<String>,
+        /// As in a claim.
+        repeat_within_ms: Option<u64>,
     }
     /// Ends a claim as the handler's response demands.
     HttpEnd {
@@ -195,6 +165,8 @@ objects! {
         keep_headers: Option<Vec<String>>,
         /// Response headers not to store.
         drop_headers: Option<Vec<String>>,
+        /// Whether the handler has no effect outside its flows. Its failure then releases the key.
+        only_flows: Option<bool>,
         /// Outcomes by status.
         outcomes: Option<BTreeMap<String, String>>,
         /// Ignored.
@@ -248,8 +220,15 @@ impl HttpClaim {
             label: self.label.take(),
             trace: self.trace.take(),
             value,
+            holder: self.holder.take(),
+            flow: self.repeat_within_ms.map(FlowAsk::RepeatWithin),
         }
     }
+}
+
+/// Whether these options say that the handler has no effect outside its flows.
+pub(super) fn has_only_flows(options: Option<&HttpRoute>) -> bool {
+    options.and_then(|it| it.only_flows).unwrap_or_default()
 }
 
 /// The rules of a route with these options.

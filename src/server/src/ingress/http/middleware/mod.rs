@@ -7,7 +7,7 @@ pub(super) mod bodies;
 mod identify;
 pub(super) mod messages;
 
-use super::answers::Body;
+use super::answers::{Body, WithStepKey};
 use super::calls::{self, Line};
 use super::encoding::{self, Encoding, Shown};
 use super::status_codes::{self, Rendered};
@@ -71,6 +71,9 @@ pub(super) struct HttpReply {
     /// With a grant: an opaque string for `/v1/http/end`.
     #[serde(skip_serializing_if = "Option::is_none")]
     context: Option<String>,
+    /// With a grant on a route with `only_flows`: the `fingerprint` for the claim of its flow.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fingerprint: Option<String>,
     /// With a grant: true, since this node takes `mark` in a middleware's claim.
     #[serde(skip_serializing_if = "Option::is_none")]
     takes_mark: Option<bool>,
@@ -221,7 +224,8 @@ async fn claim(
     };
     let mut terms = call.take_terms();
     let stated_first_sent = call.first_sent.take();
-    let resumable = call.mark.is_some();
+    let only_flows = bodies::has_only_flows(call.route.as_ref());
+    let resumable = call.mark.is_some() || only_flows;
     let identified = match identify(call, reserved, Some(cluster.wall_ms())).await? {
         Ok(identified) => identified,
         Err(problem) => return Ok(refused(problem)),
@@ -275,7 +279,12 @@ async fn claim(
     let context = matches!(step.answer.reply, Reply::Granted(_)).then(|| context.encode());
     let (key, key_encoding) = Some(encoding::text(key.as_bytes())).unzip();
     let takes_mark = context.is_some().then_some(true);
-    Ok(render(step, HttpReply { key, key_encoding, context, takes_mark, ..HttpReply::warning(unseen) }))
+    let fingerprint = ask.fingerprint.filter(|_| only_flows && context.is_some());
+    let fingerprint = fingerprint.map(|it| format!("opaque:{}", hex::encode(it.digest)));
+    let step_key = WithStepKey::of(Some(&(ask.address, None)), &step.answer.reply);
+    let more =
+        HttpReply { key, key_encoding, context, fingerprint, takes_mark, ..HttpReply::warning(unseen) };
+    Ok(render(step, more).with(&step_key))
 }
 
 /// Gives up the claim that was sent with this body.
@@ -304,11 +313,12 @@ async fn release(
 async fn end(cluster: &Cluster<'_>, call: HttpEnd) -> Result<Rendered, Refusal> {
     let HttpEnd { tenant, operation, key, key_encoding, token, context, route, http } = call;
     let address = shared_fields::address(tenant.as_deref(), &operation, (&key.0, key_encoding))?;
+    let only_flows = bodies::has_only_flows(route.as_ref());
     let (token, route) = (shared_fields::token(&token)?, bodies::route(route, &operation)?);
     let context = Context::decode(&context).ok_or_else(|| invalid("context", "is not that of a grant"))?;
     let raised = http.raised.unwrap_or_default();
     let has_begun = http.begun.unwrap_or_default();
-    let handled = Handled { raised, has_begun, response: http.into_response()? };
+    let handled = Handled { raised, has_begun, only_flows, response: http.into_response()? };
 
     let Ended { outcome, step } = route.end(cluster, (address.clone(), token), &context, handled).await;
     log_warnings(&step, address.operation());

@@ -23,6 +23,7 @@ fn granted() -> Reply {
         shadow_of: None,
         previous: None,
         marked: false,
+        flow: None,
     })
 }
 
@@ -56,7 +57,7 @@ fn state() -> Reply {
 
 fn in_doubt() -> Reply {
     let (token, since, checkpoint) = (Token::from(7), LogTime(1), Blob::default());
-    Reply::InDoubt(InDoubtReply { token, attempt: 1, since, checkpoint, revision: None })
+    Reply::InDoubt(InDoubtReply { token, attempt: 1, since, checkpoint, revision: None, flow: None })
 }
 
 fn error(code: ErrorCode, definite: bool) -> Reply {
@@ -67,7 +68,7 @@ fn error(code: ErrorCode, definite: bool) -> Reply {
 /// Reply, status, its name in the body, seconds to wait.
 fn table() -> Vec<(Reply, u16, &'static str, Option<u64>)> {
     let in_flight = |retry_after_ms| {
-        Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 9, retry_after_ms, revision: None })
+        Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 9, retry_after_ms, revision: None, flow: None })
     };
     let renewed = Renewed { deadline: LogTime(1), lease_left_ms: 1, marked: true };
     let completed = CompletedReply { late: false, expires_at: LogTime(1) };

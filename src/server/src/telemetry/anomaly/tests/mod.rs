@@ -251,6 +251,8 @@ fn claim(fingerprint: Fingerprint) -> Claim {
         dated: None,
         lacks_id: false,
         gaps: None,
+        flow: None,
+        holder: None,
     }
 }
 
@@ -267,11 +269,12 @@ fn granted(token: Token) -> Granted {
         shadow_of: None,
         previous: None,
         marked: false,
+        flow: None,
     }
 }
 
 fn in_flight() -> Reply {
-    Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 1, retry_after_ms: 1, revision: None })
+    Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 1, retry_after_ms: 1, revision: None, flow: None })
 }
 
 fn mismatch() -> Reply {

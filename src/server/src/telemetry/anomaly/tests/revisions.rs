@@ -22,7 +22,13 @@ impl Rig {
 }
 
 fn running(revision: u64) -> Reply {
-    Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 1, retry_after_ms: 1, revision: Some(revision) })
+    Reply::InFlight(InFlight {
+        attempt: 1,
+        lease_left_ms: 1,
+        retry_after_ms: 1,
+        revision: Some(revision),
+        flow: None,
+    })
 }
 
 fn superseded(current: u64) -> Reply {

@@ -26,6 +26,8 @@ fn of_revision(key: &str, (number, expect): (u64, Option<u64>), reply: Reply) ->
         dated: None,
         lacks_id: false,
         gaps: None,
+        flow: None,
+        holder: None,
     };
     Given { claim: Some(claim), ..Given::new(key, reply) }
 }
@@ -40,8 +42,13 @@ fn exists(key: &str, same: bool) -> Given {
 
 #[test]
 fn each_claim_shows_its_revision() {
-    let running =
-        |revision| InFlight { attempt: 1, lease_left_ms: 1, retry_after_ms: 1, revision: Some(revision) };
+    let running = |revision| InFlight {
+        attempt: 1,
+        lease_left_ms: 1,
+        retry_after_ms: 1,
+        revision: Some(revision),
+        flow: None,
+    };
     let superseded = Reply::Superseded(Superseded { current: Some(7) });
     let cases = [
         ((7, None), Reply::Granted(granted()), "revision 7: attempt 1"),

@@ -14,7 +14,13 @@ fn of_revision(number: u64, reply: Reply) -> Answered {
 }
 
 fn running(revision: u64) -> Reply {
-    Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 1, retry_after_ms: 1, revision: Some(revision) })
+    Reply::InFlight(InFlight {
+        attempt: 1,
+        lease_left_ms: 1,
+        retry_after_ms: 1,
+        revision: Some(revision),
+        flow: None,
+    })
 }
 
 /// The counts of a family's series for [`PAIR`], once those that begin at 0 have been shown.

@@ -53,11 +53,18 @@ fn grant(shadow_of: Option<Reply>) -> Reply {
         shadow_of: shadow_of.map(Box::new),
         previous: None,
         marked: false,
+        flow: None,
     })
 }
 
 fn in_flight() -> Reply {
-    Reply::InFlight(InFlight { attempt: 1, lease_left_ms: 1000, retry_after_ms: 100, revision: None })
+    Reply::InFlight(InFlight {
+        attempt: 1,
+        lease_left_ms: 1000,
+        retry_after_ms: 100,
+        revision: None,
+        flow: None,
+    })
 }
 
 fn mismatch() -> Reply {
@@ -141,6 +148,8 @@ impl Answered {
             dated: None,
             lacks_id: false,
             gaps: None,
+            flow: None,
+            holder: None,
         };
         Self { claim: Some(claim), ..self }
     }
