@@ -14,6 +14,17 @@ phase_sdks() {
     "$venv/bin/python" src/sdk/check "$program"
 }
 
+# Flows in Python: each database adapter against its server, a crash at each place, and payments through a service under kills.
+phase_flows() {
+    need_languages
+    need pg_ctlcluster postgresql
+    need mariadb-install-db mariadb-server-core
+    build_debug
+    src/sdk/python/tasks "$HAPAX_SDK_WORK/python" prepare
+    HAPAX_PROGRAM=$program src/sdk/python/tasks "$HAPAX_SDK_WORK/python" test-flows |
+        sed -E 's/^([0-9]+) passed; 0 failed; ([0-9]+) skipped$/test result: ok. \1 passed; 0 failed; \2 ignored;/'
+}
+
 # Gateway, layer and every middleware against the one table of cases.
 phase_middleware() {
     need_languages

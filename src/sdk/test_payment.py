@@ -1,16 +1,14 @@
-"""The README's charge, the worked payment and the guide's lookup run as their pages show, against a real node."""
+"""The README's charge and the guide's lookup run as their pages show, against a real node."""
 
 import os
 import re
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-RECOVERY_TIMEOUT_S = 60
 #: Follows the guide's example of `reconcile`: the bank charges, and its answer is lost.
 LOST_ANSWER = """
 class LosingLedger(dict):
@@ -36,11 +34,11 @@ class Payment(unittest.TestCase):
         blocks = re.findall(r"^```python\n(.*?)^```$", (HERE.parents[1] / page).read_text(), re.M | re.S)
         self.program.write_text("\n".join([*blocks[chosen], then]))
 
-    def output(self, *arguments: str, status: int = 0) -> str:
-        env = os.environ | {"PYTHONPATH": str(HERE / "python"), "HAPAX_TENANT": f"pages-{os.getpid()}", "DEMO": "1"}
-        command = [sys.executable, str(self.program), *arguments]
+    def output(self) -> str:
+        env = os.environ | {"PYTHONPATH": str(HERE / "python"), "HAPAX_TENANT": f"pages-{os.getpid()}"}
+        command = [sys.executable, str(self.program)]
         done = subprocess.run(command, cwd=self.program.parent, env=env, text=True, capture_output=True, timeout=60)
-        self.assertEqual(done.returncode, status, done.stderr)
+        self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout
 
     def test_the_readme_charges_once(self) -> None:
@@ -48,25 +46,6 @@ class Payment(unittest.TestCase):
         self.assertEqual(self.output(), "charging 1234\n{'receipt': 7}\n")
         self.assertEqual(self.output(), "{'receipt': 7}\n")
 
-    def test_a_crash_after_the_charge_is_recovered_without_a_second_one(self) -> None:
-        self.save("docs/guides/payment.md")
-        self.assertEqual(self.output("p-1", "1234", "--crash", status=1), "charging 1234\n")
-
-        deadline = time.monotonic() + RECOVERY_TIMEOUT_S
-        while (answer := self.output("p-1", "1234")) == "pending: ask again\n":
-            self.assertLess(time.monotonic(), deadline)
-        self.assertEqual(answer, "paid: {'receipt': 1}\n")
-        self.assertEqual(self.output("p-1", "9999"), "refused: this payment has another amount\n")
-
-    def test_a_wrong_amount_is_an_error_and_not_pending(self) -> None:
-        self.save("docs/guides/payment.md")
-        self.assertEqual(self.output("p-3", "12.30", status=1), "")
-
     def test_the_guides_lookup_finds_the_charge_of_a_numbered_order(self) -> None:
         self.save("docs/guides/python.md", slice(-1, None), LOST_ANSWER)
         self.assertEqual(self.output().splitlines()[-1], "1 completed, 0 released")
-
-    def test_a_decline_is_final(self) -> None:
-        self.save("docs/guides/payment.md")
-        self.assertEqual(self.output("p-2", "200000"), "charging 200000\ndeclined: over the limit\n")
-        self.assertEqual(self.output("p-2", "200000"), "declined: over the limit\n")

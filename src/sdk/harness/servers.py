@@ -1,4 +1,4 @@
-"""PostgreSQL, Kafka, RabbitMQ and a secure node, on loopback: `python3 -m harness.servers NAME,... COMMAND...`.
+"""PostgreSQL, MariaDB, Kafka, RabbitMQ and a secure node, on loopback: `python3 -m harness.servers NAME,... COMMAND...`.
 
 Each yields the variables that name it, and the command runs with those."""
 
@@ -48,6 +48,22 @@ def postgresql(directory: Path) -> Iterator[dict[str, str]]:
         finally:
             server.process.send_signal(signal.SIGINT)  # Its children have groups of their own.
             server.process.wait(STOP_TIMEOUT_S)
+
+
+@contextlib.contextmanager
+def mariadb(directory: Path) -> Iterator[dict[str, str]]:
+    """It has no accounts, and one empty database."""
+    program = shutil.which("mariadbd", path=f"{os.environ['PATH']}:/usr/sbin")
+    if not program:
+        raise SystemExit("the tests need MariaDB: install the package mariadb-server-core")
+    data, port = directory / "mariadb-data", free_ports()
+    (data / "shop").mkdir(parents=True)
+
+    command = [program, "--no-defaults", f"--datadir={data}", f"--socket={data}/socket", "--bind-address=127.0.0.1", f"--port={port}",
+               "--skip-grant-tables", "--innodb-flush-method=nosync", "--innodb-log-file-size=8M", *["--user=root"] * (os.geteuid() == 0)]
+    with Server(command, {}, directory / "mariadb", port) as server:
+        server.wait()
+        yield {"MARIADB": f"mysql://test@127.0.0.1:{port}/shop"}
 
 
 @contextlib.contextmanager
@@ -123,7 +139,7 @@ def secure_node(directory: Path) -> Iterator[dict[str, str]]:
 
 def main() -> int:
     servers: dict[str, Callable[[Path], contextlib.AbstractContextManager[dict[str, str]]]] = {
-        "postgresql": postgresql, "kafka": partial(kafka, brokers=2), "rabbitmq": rabbitmq,
+        "postgresql": postgresql, "mariadb": mariadb, "kafka": partial(kafka, brokers=2), "rabbitmq": rabbitmq,
         "rabbitmq-4": partial(rabbitmq, major=4), "secure-node": secure_node,
     }
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))

@@ -4,6 +4,8 @@ from ._aio import AsyncClient as AsyncClient, AsyncRun as AsyncRun
 from ._client import Client as Client
 from ._decorator import idempotent as idempotent
 from ._doubt import Doubt as Doubt
+from ._flows.decorator import flow as flow
+from ._flows.worker import Worker as Worker
 from ._http.execution import Execution as Execution
 from ._http.response import Response as Response
 from ._http.route import EXEMPT as EXEMPT, ONE_CALLER as ONE_CALLER, RouteOptions as RouteOptions

@@ -14,9 +14,10 @@ from datetime import timedelta
 from functools import partial
 from typing import Any, overload
 
-from ._attempt import Attempt, Driver
+from ._attempt import Driver
 from ._client import Client
 from ._doubt import Doubt
+from ._flows.attempts import attempt_of
 from ._lazy import Layer, finish_async, finish_on
 from ._options import check_work
 from ._recover import Reconciled
@@ -72,6 +73,20 @@ class AsyncRun(Run):
     async def mark(self) -> None:  # type: ignore[override]
         await _in_turn(super().mark)
 
+    def step(self, name: str, work: Callable[[str], Awaitable[T] | T], **options: Any) -> Awaitable[T]:  # type: ignore[override]
+        return self._pass("step", name, work, **options)  # type: ignore[no-any-return]
+
+    def transaction(self, name: str, database: Any, work: Callable[[Any], Awaitable[T] | T],  # type: ignore[override]
+                    **options: Any) -> Awaitable[T]:
+        return self._pass("transaction", name, work, database=database, **options)  # type: ignore[no-any-return]
+
+    def read(self, name: str, work: Callable[[], Awaitable[T] | T], **options: Any) -> Awaitable[T]:  # type: ignore[override]
+        return self._pass("read", name, work, **options)  # type: ignore[no-any-return]
+
+    def _pass(self, *step: Any, **options: Any) -> Any:
+        """The step begins at once, so one that nobody awaits is not skipped."""
+        return asyncio.wrap_future(_seated(self._in_flow().prepare(*step, **options)))
+
     async def wait_lost(self, timeout: float | None = None) -> bool:  # type: ignore[override]
         return await apart(super().wait_lost, timeout)
 
@@ -93,6 +108,9 @@ class AsyncClient:
         finish = partial(finish_on, asyncio.get_running_loop())
         return await apart(self._client._reconcile, finish, operation, function, after, **options)
 
+    async def prune(self, database: Any) -> int:
+        return await apart(self._client._prune, partial(finish_on, asyncio.get_running_loop()), database)
+
     @overload
     async def execute(self, operation: str, key: str | bytes | uuid.UUID, request: Any, work: Callable[[Any], Awaitable[T]],
                       **options: Any) -> Executed[T]: ...
@@ -110,9 +128,9 @@ def start(client: Client, kind: type[Run], call: tuple[str, Any, Any], work: Cal
           options: dict[str, Any]) -> Coroutine[Any, Any, Executed[Any]]:
     """Begins `execute` of an operation, a key and a request at once, with the work on the running event loop."""
     check_work(work)
-    attempt = Attempt(client._tenant, *call, client._traced(options), work)
     # A lookup must not go through `drive`, whose own NothingHappened would release the earlier attempt's key.
     finish = partial(finish_on, asyncio.get_running_loop())
+    attempt = attempt_of(client._tenant, *call, client._traced(options), work, finish)
     return on_loop(lambda drive: client._execute(attempt, kind, drive, finish), work, on_gone=client._marks.give_ups.include)
 
 

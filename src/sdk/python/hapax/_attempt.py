@@ -2,11 +2,12 @@
 
 All that can be refused is refused in the constructor, before the claim. After the work has begun, every path ends the claim."""
 
+import contextlib
 import contextvars
 import logging
 import sys
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from importlib import import_module
@@ -30,7 +31,7 @@ from ._steps import REMEDY, is_of_one_step
 from ._tags import unpack_tag
 from ._text import message
 from ._transactions.writes import Writes
-from .errors import Answer, HapaxError, InDoubt, Mismatch, NothingHappened, Reject, Rejected, Spent, TryAgain, Unrecorded
+from .errors import Answer, HapaxError, InDoubt, InFlight, Mismatch, NothingHappened, Reject, Rejected, Spent, TryAgain, Unrecorded
 
 _log = logging.getLogger("hapax")
 _REFUSAL_BYTES_MAX: Final = 32 << 10  # Fits into a result even if every byte is escaped.
@@ -169,6 +170,17 @@ class Attempt:
                 if not self._awaits_commit:
                     run._over.set()
 
+    @contextlib.contextmanager
+    def working(self) -> Iterator[None]:
+        """Around work that ends its claim in its own way."""
+        entered, self._is_working = _enclosing.set((*_enclosing.get(), self)), True
+        try:
+            with self._writes.entered():
+                yield
+        finally:
+            _enclosing.reset(entered)
+            self._is_working = self._writes.is_working = False
+
     def _succeed(self, run: Run, value: Any, layers: list[Layer]) -> Executed[Any]:
         options = self.options
         try:
@@ -227,6 +239,8 @@ class Attempt:
         _note_doubt(run, error)
 
         # What another call or one step has raised must not pass for the end of this call.
+        if is_stated and "repeat_within_ms" in self.claim:
+            raise InFlight({"reply": "in_flight", "detail": f"a retry runs it again: {why}"}) from error
         if is_stated:
             raise InDoubt({"reply": "in_doubt", "token": str(run.token), "detail": why}) from error
         if isinstance(error, HapaxError):
@@ -259,7 +273,7 @@ class Attempt:
 
 
 def _note_doubt(run: Run, error: BaseException) -> None:
-    if run._marked != "no" and (errors := left_doubt.get()) is not None:
+    if run._marked != "no" and "flow" not in run._grant and (errors := left_doubt.get()) is not None:
         errors.append(error)
 
 

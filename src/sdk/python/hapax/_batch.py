@@ -14,7 +14,7 @@ from ._clock import now
 from ._connections import Connections, Reply
 from ._threads import submit
 
-_VERBS: Final = ("claim", "renew", "complete", "release", "resolve", "forget", "get")
+_VERBS: Final = ("claim", "renew", "step", "complete", "release", "resolve", "forget", "get")
 _PREFIXES: Final = {f"/v1/{verb}": b'{"verb":"%s",' % verb.encode() for verb in _VERBS}
 _CALL_BYTES_MAX: Final = 16 << 10
 _BATCH_BYTES_MAX: Final = 512 << 10

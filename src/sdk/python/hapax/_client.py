@@ -24,6 +24,9 @@ from ._diagnosis import WRONG_PORT, describe, is_silence
 from ._doubt import Doubt, is_due, of_row
 from ._failover import Failure, Preference, Rounds, numbers_by_address
 from ._first_sent import first_sent_members
+from ._flows.attempts import attempt_of
+from ._flows.databases import database_of, waiter
+from ._flows.prune import prune
 from ._forms import BYTES, result_json
 from ._http.rules import Rules, check_rules
 from ._lazy import Finish, Layer, finish, needs_loop
@@ -32,10 +35,10 @@ from ._options import Exceptions, Hook, check_work, recovery_of, take_options
 from ._recover import Reconciled, Resolver
 from ._request import request_of
 from ._revisions import revision_members
-from ._run import Executed, Run, T
+from ._run import Executed, Run, T, with_base64
 from ._scope import note_claim
 from ._security import check
-from ._text import message
+from ._text import holder_name, message
 from ._trace import Source, choose, of_opentelemetry
 from ._turn import take_seat
 from .errors import Answer, HapaxError, InDoubt, InFlight, LostLease, Mismatch, RevisionConflict, Spent, Superseded, Unavailable
@@ -98,6 +101,8 @@ class Client:
         `recover` looks up a key that has been in doubt for `recover_after`, like the function of `reconcile`.
         If the work writes in an open transaction of Django or SQLAlchemy, its success is recorded when that commits.
         `queued_at` is a broker's time of the message: if that is older than the memory, a key without a record is in doubt.
+        With `repeat_within` the work is one call that gives `run.step_key` to its provider, and with `transaction` it is one
+        transaction of that database, `run.db`. Either runs again after an unknown outcome, instead of leaving a doubt.
         `claim` holds more members of the HTTP API's claim, such as `lease_ms`, `fields` and `label`. With `revision` the key names
         an entity that only moves forwards (else Superseded), and with `expect` only from that revision (else RevisionConflict).
         `first_sent` is the time of the first attempt, the same for every retry; `first_sent_from="key"` takes it from the key."""
@@ -112,7 +117,7 @@ class Client:
         options = dict(claim, wait_ms=wait_ms, mark=mark, rejected=rejected, retryable=retryable, retention_ms=retention_ms,
                        encode=encode, decode=decode, recover=recover, recover_after=recover_after,
                        queued_at=queued_at)
-        return self._execute(Attempt(self._tenant, operation, key, request, self._traced(options), work), Run, drive)
+        return self._execute(attempt_of(self._tenant, operation, key, request, self._traced(options), work), Run, drive)
 
     def reconcile(self, operation: str, function: Callable[[Doubt], Any], after: timedelta, *, tenant: str | None = None,
                   encode: Hook = None, retention_ms: int | None = None, route: Rules | None = None) -> Reconciled:
@@ -131,9 +136,16 @@ class Client:
         options = take_options({"encode": encode, "retention_ms": retention_ms})
         resolver = Resolver(self.call, "reconcile", finish_lookup, encode, options.retention_ms, route=check_rules(route or {}))
         counts: Counter[str] = Counter()
+        released = []
         for row in self.records(tenant=tenant or self._tenant, operation=operation, state="in_doubt"):
-            counts[resolver.resolve(of_row(row), recovery.lookup)[0] if is_due(row, recovery.after) else "not_due"] += 1
-        return Reconciled(**counts)
+            if row.get("flow", {}).get("form") == "steps":  # A verdict on a flow names its step.
+                counts["unknown"] += 1
+                continue
+            doubt = of_row(row)
+            resolution = resolver.resolve(doubt, recovery.lookup)[0] if is_due(row, recovery.after) else "not_due"
+            counts[resolution] += 1
+            released += [doubt] * (resolution == "released")
+        return Reconciled(**counts, released_keys=tuple(released))
 
     def _traced(self, members: dict[str, Any]) -> dict[str, Any]:
         """The members with their trace decided, for calls that other threads make."""
@@ -169,6 +181,7 @@ class Client:
             note_claim()
             if "nonce" not in body:
                 body["nonce"] = str(uuid.uuid4())
+            body.setdefault("holder", holder_name())
             body.update(revision_members(body) | first_sent_members(body))
         if verb == "release" and body.get("reason") is not None:
             body["reason"] = message(body["reason"])
@@ -176,17 +189,25 @@ class Client:
             body["request"] = request_of(body["request"]).form
         if isinstance(body.get("request"), BYTES):
             body["fingerprint"] = hashlib.sha256(body.pop("request")).hexdigest()
-        for name in ("key", "result", "checkpoint"):
-            if isinstance(value := body.get(name), BYTES):
-                body[name], body[name + "_encoding"] = base64.b64encode(bytes(value)).decode(), "base64"
+        with_base64(body)
         hold = min(body.get("wait_ms") or 0, 60_000) / 1000
         return self._ask(f"/v1/{verb}", result_json(body), timeout or self._timeout, hold, traceparent, sends)
 
     def records(self, **query: Any) -> Iterator[Answer]:
         """All records, or those of an `operation` or in a `state` such as `in_doubt`. A `key` is a string, or bytes."""
-        query, page = {"tenant": self._tenant, **query}, Answer(next_page="")
+        return self._pages("/v1/records", {"tenant": self._tenant, **query})
+
+    def prune(self, database: Any) -> int:
+        """Deletes the rows in `hapax_steps` whose flows ended longer ago than keys are remembered; returns their number."""
+        return self._prune(finish, database)
+
+    def _prune(self, finish_lazy: Finish, database: Any) -> int:
+        return prune(self.call, database_of(database), waiter(finish_lazy))
+
+    def _pages(self, path: str, query: Answer) -> Iterator[Answer]:
+        page = Answer(next_page="")
         while "next_page" in page:
-            page = self._ask("/v1/records?" + urlencode(query), b"", self._timeout, traceparent=choose({}, self._trace_source))
+            page = self._ask(f"{path}?{urlencode(query)}", b"", self._timeout, traceparent=choose({}, self._trace_source))
             for row in page["rows"]:
                 yield {**row, "key": base64.b64decode(row["key"]) if row["key_encoding"] == "base64" else row["key"]}
             query["page"] = page.get("next_page")
@@ -199,7 +220,7 @@ class Client:
                 if answer["reply"] == "replayed":
                     return answer
                 run = kind(self, claim, answer, claimant.sent)
-                claimant.is_held = True
+                claimant.is_held, run._nonce = True, claimant.nonce
                 run._begin(mark)
                 return run
             except BaseException as error:

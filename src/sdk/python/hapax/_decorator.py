@@ -3,6 +3,7 @@
 A decorated function returns the same kind of value as before, to the first caller and to retries: an awaitable, an iterator
 or a plain value."""
 
+import contextlib
 import functools
 import inspect
 import sys
@@ -22,7 +23,7 @@ from ._run import Executed, Run
 from ._typing import Decorator
 
 #: The options that may be functions of the arguments.
-_PER_CALL: Final = ("tenant", "value", "trace", "label", "first_sent_ms", "queued_at")
+PER_CALL: Final = ("tenant", "value", "trace", "label", "first_sent_ms", "queued_at")
 #: The same, but None does not select a default.
 _PER_CALL_AS_IS: Final = ("revision", "expect", "first_sent")
 
@@ -40,13 +41,13 @@ def idempotent(
     def wrap(function: Callable[..., Any]) -> Callable[..., Any]:
         place = sys._getframe(1)
         refuse_registered(function, [*place.f_locals.values(), *place.f_globals.values()])
-        return _Decorated(function, operation, key, request, client, options).wrapper()
+        return Decorated(function, operation, key, request, client, options).wrapper()
 
     return cast(Decorator, wrap)
 
 
 @dataclass(frozen=True)
-class _Call:
+class Call:
     """The arguments of `execute` for one call of the function. `subject` is the operation, the key and the request."""
 
     subject: tuple[str, Any, Any]
@@ -54,7 +55,7 @@ class _Call:
     options: dict[str, Any]
 
 
-class _Decorated:
+class Decorated:
     """A function with the settings of its decorator."""
 
     def __init__(self, function: Callable[..., Any], operation: str, key: Callable[..., Any], request: Callable[..., Any] | None,
@@ -65,30 +66,33 @@ class _Decorated:
         self._signature = signature_of(function)
         parameters = [parameter for name, parameter in self._signature.parameters.items() if name != "run"]
         self._outer_signature = self._signature.replace(parameters=parameters)
+        self._declared = (function, type(function).__call__)
+        self.is_async = any(map(inspect.iscoroutinefunction, self._declared)) or isinstance(client, AsyncClient)
         #: What a function that is not declared `async` has been seen to return, if that needs an event loop.
         self._seen: Layer | None = None
 
     def wrapper(self) -> Callable[..., Any]:
         def call(*args: Any, **kwargs: Any) -> Any:
-            return self._call(self._prepare(args, kwargs))
+            with self._around():
+                return self._call(self._prepare(args, kwargs))
 
         async def call_async(*args: Any, **kwargs: Any) -> Any:
-            return _returned(await self._start(self._prepare(args, kwargs)))
+            with self._around():
+                return _returned(await self._start(self._prepare(args, kwargs)))
 
         def iterate_async(*args: Any, **kwargs: Any) -> AsyncIterator[Any]:
             return _items(lambda: self._start(self._prepare(args, kwargs)))
 
-        declared = (self._function, type(self._function).__call__)
         chosen: Callable[..., Any] = call
-        if any(map(inspect.isasyncgenfunction, declared)):
+        if any(map(inspect.isasyncgenfunction, self._declared)):
             chosen = iterate_async
-        elif any(map(inspect.iscoroutinefunction, declared)) or isinstance(self._client, AsyncClient):
+        elif self.is_async:
             chosen = call_async
         wrapped: Any = functools.wraps(self._function)(chosen)
         wrapped.__signature__ = self._outer_signature  # What frameworks look at.
         return wrapped  # type: ignore[no-any-return]
 
-    def _prepare(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> _Call:
+    def _prepare(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Call:
         def work(run: Run) -> Any:
             all_args, all_kwargs = self._with_run(args, kwargs, run)
             return self._function(*all_args, **all_kwargs)
@@ -97,7 +101,7 @@ class _Decorated:
         if not accepts(self._function, *self._with_run(args, kwargs, None)):
             raise TypeError(f"the arguments do not fit {self._function.__qualname__}{self._signature}")
         options = dict(self._options)
-        for name in _PER_CALL:
+        for name in PER_CALL:
             if callable(options.get(name)) and (chosen := options.pop(name)(*args, **kwargs)) is not None:
                 options[name] = chosen
         options.update({name: options[name](*args, **kwargs) for name in _PER_CALL_AS_IS if callable(options.get(name))})
@@ -105,10 +109,14 @@ class _Decorated:
             if not accepts(recover, args, {**kwargs, "doubt": None}):
                 raise TypeError(f"recover must take the arguments of {self._function.__qualname__}, and then one named `doubt`")
             options["recover"] = lambda doubt: recover(*args, **kwargs, doubt=doubt)
-        key = self._key(*args, **kwargs)
+        return Call((self._operation, self._key(*args, **kwargs), self._request_of(args, kwargs)), work, options)
+
+    def _request_of(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         choose = self._request
-        request = chosen_request(choose, args, kwargs) if choose else all_arguments(self._outer_signature, args, kwargs)
-        return _Call((self._operation, key, request), work, options)
+        return chosen_request(choose, args, kwargs) if choose else all_arguments(self._outer_signature, args, kwargs)
+
+    def _around(self) -> contextlib.AbstractContextManager[None]:
+        return contextlib.nullcontext()
 
     def _with_run(self, args: tuple[Any, ...], kwargs: dict[str, Any], run: Run | None) -> tuple[tuple[Any, ...], dict[str, Any]]:
         parameter = self._signature.parameters.get("run")
@@ -122,14 +130,14 @@ class _Decorated:
             return (*args[:position], run, *args[position:]), kwargs
         return args, {**kwargs, "run": run}
 
-    def _start(self, call: _Call) -> Awaitable[Executed[Any]]:
+    def _start(self, call: Call) -> Awaitable[Executed[Any]]:
         client = self._client or shared_client()
         if isinstance(client, Client):
             return start(client, AsyncRun, call.subject, call.work, call.options)
         executing: Awaitable[Executed[Any]] = client.execute(*call.subject, call.work, **call.options)
         return executing
 
-    def _call(self, call: _Call) -> Any:
+    def _call(self, call: Call) -> Any:
         """Calls a function that is not declared `async`. What it returns may need the event loop all the same."""
         client, has_loop = self._client or shared_client(), is_loop_running()
         if not has_loop or not isinstance(client, Client):

@@ -15,7 +15,7 @@ class Doubt:
     """An attempt that may have had its effect. `since` is when that became unknown, in log time.
 
     Only `recover` gets `checkpoint`. Only `reconcile` gives `label`, `value` and `release_reason`.
-    `revision` is None for a plain key."""
+    `revision` is None for a plain key. `step_key` is the one that the work got for its provider."""
 
     tenant: str
     operation: str
@@ -28,6 +28,7 @@ class Doubt:
     value: str | None = None
     release_reason: str | None = None
     revision: int | None = None
+    step_key: str = ""
 
 
 def of_answer(claim: Answer, answer: Answer) -> Doubt:
@@ -37,12 +38,13 @@ def of_answer(claim: Answer, answer: Answer) -> Doubt:
     except ValueError:  # Another client's checkpoint need not be JSON.
         checkpoint = unpack(answer, "checkpoint", is_json=False)
     revision = read_revision(answer, "revision")
-    return Doubt(claim["tenant"] or "default", claim["operation"], key_of(claim), *_attempt(answer), checkpoint, revision=revision)
+    return Doubt(claim["tenant"] or "default", claim["operation"], key_of(claim), *_attempt(answer), checkpoint, revision=revision,
+                 step_key=answer["step_key"])
 
 
 def of_row(row: Answer) -> Doubt:
     """The doubt in a row of `Client.records`."""
-    details: Answer = {name: row.get(name) for name in ("label", "value", "release_reason")}
+    details: Answer = {name: row.get(name) for name in ("label", "value", "release_reason", "step_key")}
     details["revision"] = read_revision(row.get("revisions") or {}, "last")
     return Doubt(row["tenant"], row["operation"], row["key"], *_attempt(row), **details)
 

@@ -32,6 +32,13 @@ def result_hint(function: Callable[..., Any], layers: Sequence[Layer]) -> Any:
     return hint
 
 
+@functools.lru_cache(maxsize=1024)
+def parameter_hints(function: Callable[..., Any]) -> dict[str, Any]:
+    """The types of its parameters, by name."""
+    function = inspect.unwrap(function)
+    return {name: _evaluated(hint, getattr(function, "__globals__", {})) for name, hint in _annotations(function).items()}
+
+
 def signature_of(function: Callable[..., Any], *, follow_wrapped: bool = True) -> inspect.Signature:
     """Its parameters, whatever their annotations name."""
     return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF)

@@ -98,7 +98,8 @@ class Claimant:
 
     def __init__(self, call: Callable[..., Answer], marks: Marks, claim: Answer, timeout: float) -> None:
         self._call, self._marks, self._timeout = call, marks, claim.get("timeout") or timeout
-        self._claim = {**claim, "nonce": str(uuid.uuid4()), "timeout": self._timeout}
+        self.nonce = str(uuid.uuid4())
+        self._claim = {**claim, "nonce": self.nonce, "timeout": self._timeout}
         self._marking = Marking(marks)
         self.is_held = False
         #: When the last call began, from which its lease counts.

@@ -6,6 +6,7 @@ import inspect
 import logging
 import math
 import numbers
+import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from datetime import timedelta
@@ -16,6 +17,8 @@ from ._hints import signature_of
 
 _log = logging.getLogger("hapax")
 _RETENTION_MS_MAX: Final = 2**64 - 1
+
+_UNITS_MS: Final = {"ms": 1, "s": 1000, "m": 60_000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
 
 _Matcher = type[BaseException] | Callable[[Any], object]
 #: A class of exceptions, a predicate of the exception, or several of either.
@@ -114,9 +117,11 @@ def take_options(given: dict[str, Any]) -> Options:
     if on_commit is not None and not isinstance(on_commit, bool):
         raise BadValueError(f"complete_on_commit must be True or False, not {on_commit!r}")
     lookup, after = given.pop("recover", None), given.pop("recover_after", None)
+    if (window_ms := duration_ms("repeat_within", given.pop("repeat_within", None))) is not None:
+        given["repeat_within_ms"] = window_ms
     return Options(
         wait_ms=float(wait_ms),
-        mark=bool(mark),
+        mark=bool(mark) and window_ms is None,
         rejected=ExceptionFilter("rejected", given.pop("rejected", None)),
         retryable=ExceptionFilter("retryable", given.pop("retryable", None)),
         retention_ms=None if retention_ms is None else int(retention_ms),
@@ -124,6 +129,17 @@ def take_options(given: dict[str, Any]) -> Options:
         complete_on_commit=bool(on_commit),
         **hooks,
     )
+
+
+def duration_ms(name: str, given: object) -> int | None:
+    """A timedelta, or a text such as "23h". Raises BadValueError, also for a number, whose unit would be a guess."""
+    if given is None:
+        return None
+    if isinstance(given, timedelta) and given >= timedelta(0):
+        return given // timedelta(milliseconds=1)
+    if isinstance(given, str) and (match := re.fullmatch(r"([0-9]+(?:\.[0-9]+)?) ?([a-z]+)", given)) and match[2] in _UNITS_MS:
+        return round(float(match[1]) * _UNITS_MS[match[2]])
+    raise BadValueError(f'{name} must be a timedelta, or a text such as "90s", "15min" or "23h"; not {given!r}')
 
 
 def check_work(work: object) -> None:

@@ -34,7 +34,9 @@ class Found:
 
 @dataclass(frozen=True)
 class Reconciled:
-    """What `reconcile` did, in numbers of keys. `changed` counts those that another caller decided meanwhile."""
+    """What `reconcile` did, in numbers of keys. `changed` counts those that another caller decided meanwhile.
+
+    The work of `released_keys` has not happened, and nothing starts it again by itself."""
 
     completed: int = 0
     released: int = 0
@@ -42,6 +44,7 @@ class Reconciled:
     not_due: int = 0
     changed: int = 0
     failed: int = 0
+    released_keys: tuple[Doubt, ...] = field(default=(), compare=False, repr=False)
 
 
 @dataclass(frozen=True)

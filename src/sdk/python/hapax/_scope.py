@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar
+from typing import Any
 
 
 class Scope:
@@ -23,6 +24,21 @@ class Scope:
         finally:
             own_task.reset(outer_task)
             _scopes.reset(token)
+
+
+class RequestScope(Scope):
+    """One run of a protected request's handler."""
+
+    def __init__(self, on_claim: Callable[[], None], only_flows: bool) -> None:
+        super().__init__(on_claim)
+        #: Whether the handler has no effect outside its flows.
+        self.only_flows = only_flows
+        #: The request's claim, if it has one.
+        self.execution: Any = None
+        #: The operations of the flows that have taken its key.
+        self.flows: set[str] = set()
+        #: Why one of its flows has not ended.
+        self.unfinished: Any = None
 
 
 _scopes: ContextVar[tuple[Scope, ...]] = ContextVar("hapax_scopes", default=())

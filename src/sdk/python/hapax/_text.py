@@ -1,6 +1,8 @@
 """Messages for operators. Making one never fails, and a node never refuses it: a message must not block a change of state."""
 
+import os
 import re
+import socket
 from collections.abc import Callable
 from typing import Final
 
@@ -19,3 +21,8 @@ def message(source: object, bytes_max: int = REASON_BYTES_MAX, show: Callable[[o
     except Exception:
         text = type(source).__name__
     return text[:bytes_max].encode(errors="replace")[:bytes_max].decode(errors="ignore")
+
+
+def holder_name() -> str:
+    """This process, as a record names it to operators."""
+    return f"{message(socket.gethostname(), 100)}, pid {os.getpid()}"

@@ -134,7 +134,7 @@ class _Call:
             return self._refuse_body(self._body)
         try:
             with self.exchange.scope.entered():
-                response = get_response(self._request)
+                response = self._unless_unfinished(get_response(self._request))
             return self._take(response, buffer) if (buffer := self._begin(response)) else response
         except BaseException as error:
             self.exchange.fail(error)
@@ -146,6 +146,8 @@ class _Call:
         try:
             with self.exchange.scope.entered():
                 response = await get_response(self._request)
+            if self.exchange.scope.unfinished:
+                response = await sync_to_async(self._unless_unfinished)(response)
             if not (buffer := self._begin(response)):
                 return response
             if is_filled := response.streaming and response.is_async:
@@ -154,6 +156,9 @@ class _Call:
         except (Exception, asyncio.CancelledError) as error:
             await sync_to_async(self.exchange.fail)(error)
             raise
+
+    def _unless_unfinished(self, response: HttpResponseBase) -> HttpResponseBase:
+        return to_django(refusal) if (refusal := self.exchange.flow_refusal()) else response
 
     def _to_response(self, value: Any) -> Response:
         is_for_api = isinstance(value, HttpResponse) and rest_framework.is_api(self._request)
@@ -185,7 +190,7 @@ class _Call:
 
 def _on_unhandled_exception(request: HttpRequest = None, **_: object) -> None:
     """Django turns an exception into a 500 before a middleware sees it, and sends this signal meanwhile."""
-    if (call := getattr(request, "_hapax_call", None)) and (error := sys.exc_info()[1]):
+    if (call := getattr(request, "_hapax_call", None)) and (error := sys.exc_info()[1]) and not call.exchange.scope.unfinished:
         call.exchange.fail(error)
 
 

@@ -14,8 +14,9 @@ from pathlib import Path
 from typing import Final
 
 from ._client import Client, shared_client
+from ._flows.crashes import Crash, crash_everywhere
 
-__all__ = ["fresh_tenant", "private_node"]
+__all__ = ["Crash", "crash_everywhere", "fresh_tenant", "private_node"]
 
 _START_TIMEOUT_S: Final = 60.0
 _STOP_TIMEOUT_S: Final = 30.0

@@ -73,13 +73,28 @@ class _Call:
     def run(self, app: WSGIApplication, environ: WSGIEnvironment) -> Iterable[bytes]:
         try:
             with self._exchange.scope.entered():
-                self._unclosed = app(environ, self._start_for_handler)
+                self._unclosed = self._unless_unfinished(app, environ)
                 body = self._body_of(self._unclosed)
             return Closing(self._exchange, body, self._unclosed)
         except BaseException as error:
             self._exchange.fail(error)
             close(self._unclosed)
             raise
+
+    def _unless_unfinished(self, app: WSGIApplication, environ: WSGIEnvironment) -> Iterable[bytes]:
+        body: Iterable[bytes] = ()
+        try:
+            body = app(environ, self._start_for_handler)
+        except Exception:
+            if not self._exchange.scope.unfinished or self._write or not self._exchange.is_open:
+                raise
+        if self._write or not (refusal := self._exchange.flow_refusal()):
+            return body
+
+        close(body)
+        self._has_body = False
+        self._start_for_handler(*refusal._wsgi_head())
+        return [refusal.body]
 
     def _body_of(self, iterable: Iterable[bytes]) -> Iterable[bytes]:
         chunks = iter(iterable)

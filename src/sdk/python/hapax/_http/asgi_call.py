@@ -73,7 +73,7 @@ class Call:
 
         try:
             with exchange.scope.entered():
-                await self._app(scope, self._receive_for_handler, self._send_for_handler)
+                await self._call_handler()
             if exchange.is_open and not (exchange.response and (exchange.response.is_whole or self._has_hung_up)):
                 raise RuntimeError("the application returned before its response was complete")
         except (Exception, asyncio.CancelledError) as error:
@@ -83,6 +83,29 @@ class Call:
             raise
         if self._outlet.is_detached:
             await self._outlet.finish()
+
+    async def _call_handler(self) -> None:
+        """If a flow has not ended, its refusal takes the place of the handler's response or exception."""
+        is_replaced = False
+
+        async def replace() -> bool:
+            nonlocal is_replaced
+            if self._exchange.scope.unfinished and not is_replaced and self._buffer is None:
+                refusal = await apart(self._exchange.flow_refusal)
+                is_replaced = refusal is not None
+                for message in messages_of(refusal) if refusal else ():
+                    await self._send_for_handler(message)
+            return is_replaced
+
+        async def send(message: Message) -> None:
+            if not await replace():
+                await self._send_for_handler(message)
+
+        try:
+            await self._app(self._scope, self._receive_for_handler, send)
+        except Exception:
+            if not await replace():
+                raise
 
     async def _admit(self) -> Response | None:
         request, finish = Request(self._scope, self._whole_body), partial(finish_on, asyncio.get_running_loop())

@@ -33,7 +33,7 @@ class Claim:
         if route.key_source == "list" and (names := route.key_names("path")):
             http["parameters"] = {name: str(parameters[name]) for name in names if parameters.get(name) is not None}
         self._wait_ms = route.wait_ms
-        self._may_mark = route.rules.get("on_failure") != "retry" and len(body) <= MARKING_BYTES_MAX
+        self._may_mark = route.marks and len(body) <= MARKING_BYTES_MAX
         self._may_pass = route.unavailable == "pass"
         self._members = {**members, "route": route.rules, "http": http}
         self._client, self._traceparent = route.client, traceparent

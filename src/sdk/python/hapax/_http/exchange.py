@@ -12,6 +12,7 @@ from .. import _lazy
 from .._doubt import is_due, key_of, of_answer
 from .._first_sent import first_sent_text
 from .._recover import Resolver
+from .._text import holder_name
 from .._trace import choose
 from .._warnings import warn_once
 from ..errors import Answer, HapaxError, LostLease, Unavailable
@@ -22,7 +23,7 @@ from .execution import CALL_TIMEOUT_S, Execution
 from .head import Head
 from .holder import Holder
 from .key_from import DEFAULT_HEADER
-from .response import Headers, Response
+from .response import OUTCOME_HEADER, Headers, Response
 from .route import ONE_CALLER, Route, is_unstable
 
 _log = logging.getLogger("hapax")
@@ -87,6 +88,15 @@ class Exchange(Holder):
         is_replay = response is not None and any(name.lower() == "idempotent-replayed" for name, _ in response.headers)
         return response if response is None or is_replay else self._reformat(response)
 
+    def flow_refusal(self) -> Response | None:
+        """What the client gets instead of the handler's response, since a flow of the request has not ended."""
+        error = self.scope.unfinished
+        if error is None or not self.is_open:
+            return None
+        _log.warning("%s: %s", self, error, exc_info=error.__cause__)
+        refusal = self._reformat(refusals.of_flow(error.answer))
+        return Response(refusal.status, [*refusal.headers, (OUTCOME_HEADER, "release")], refusal.body)
+
     def end(self, status: int | None = None) -> Response | None:
         refusal = super().end(status)
         return refusal and self._reformat(refusal)
@@ -104,7 +114,9 @@ class Exchange(Holder):
         if self._lacks_key:
             return None
 
-        members: Answer = {"operation": route.operation, "lease_ms": LEASE_MS}
+        members: Answer = {"operation": route.operation, "lease_ms": LEASE_MS, "holder": holder_name()}
+        if route.repeat_within_ms is not None:
+            members["repeat_within_ms"] = route.repeat_within_ms
         if route.key_source in ("path", "function"):
             key = finish(route.key_function(request, body))[0] if route.key_function else self._parameters.get(route.key_name)
             if key is not None:
@@ -134,14 +146,17 @@ class Exchange(Holder):
 
         claim = Claim(route, self._head, body, self._parameters, members, self._traceparent)
         answer = claim.decide(recover)
-        return self._begin(members, answer, claim.sent) if answer["reply"] == "granted" else self._without_grant(answer)
+        if answer["reply"] != "granted":
+            return self._without_grant(answer)
+        return self._begin(members, answer, claim.sent, None if caller is None else str(caller))
 
-    def _begin(self, members: Answer, grant: Answer, sent: float) -> Response | None:
+    def _begin(self, members: Answer, grant: Answer, sent: float, caller: str | None) -> Response | None:
         route = self.route
         claim = {**members, "key": key_of(grant), "key_encoding": None, "traceparent": self._traceparent}
         execution = Execution(route.client, claim, grant, sent)
+        execution.caller = caller
         try:
-            execution._begin(mark=route.rules.get("on_failure") != "retry")
+            execution._begin(mark=route.marks)
         except BaseException as error:
             execution._release("the handler did not begin", nothing_happened=True)
             if not isinstance(error, HapaxError):
@@ -160,7 +175,11 @@ class Exchange(Holder):
             _log.warning("%s: a request runs unprotected: %s", self, HapaxError(answer))
             return None
         if "http" in answer:
-            return Response._from_wire(answer["http"])
+            response, recovery = Response._from_wire(answer["http"]), self.route.recovery
+            if answer["reply"] == "in_doubt" and recovery:  # A retry settles it once the lookup is due.
+                age_ms = answer.get("witness", {}).get("time_ms", 0) - answer["since_ms"]
+                response.headers.append(refusals.retry_after(recovery.after.total_seconds() * 1000 - max(age_ms, 0)))
+            return response
         _log.error("%s: a request is refused, because its key could not be claimed: %s", self, HapaxError(answer))
         return refusals.unavailable() if answer["reply"] in ("unavailable", "ended") else refusals.forbidden(answer["reply"])
 

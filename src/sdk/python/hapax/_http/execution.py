@@ -20,7 +20,6 @@ class Execution(Run):
 
     def __init__(self, client: Client, claim: Answer, grant: Answer, sent: float) -> None:
         super().__init__(client, claim, grant, sent)
-        self.tenant: str = claim["tenant"]
         self.key: str | bytes = claim["key"]
         self.value: str | None = claim.get("value")
         self._has_begun = False

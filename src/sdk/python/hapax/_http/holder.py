@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from .._clock import now
 from .._run import Run
-from .._scope import Scope
+from .._scope import RequestScope
 from .._steps import is_of_one_step
 from .._text import message, shown_tenant
 from ..errors import HapaxError, NothingHappened, Unavailable
@@ -39,7 +39,7 @@ class Holder:
         #: The handler's response, once it is taken.
         self.response: Buffer | None = None
         #: To be entered around the handler.
-        self.scope = Scope(self._note_claim)
+        self.scope = RequestScope(self._note_claim, route.only_flows)
         self._context = ""
         self._called = 0.0
         self._responses_begun = 0
@@ -112,7 +112,7 @@ class Holder:
             self.execution._has_begun = True
 
     def _hold(self, execution: Execution, context: str) -> None:
-        self.execution = execution
+        self.execution = self.scope.execution = execution
         self._context = context
         self._called = now()
 
@@ -140,7 +140,7 @@ class Holder:
 
     def _release(self, execution: Execution, failure: _Failure) -> None:
         execution._over.set()
-        if not failure.nothing_happened and execution._marked == "yes":
+        if not failure.nothing_happened and execution._marked == "yes" and self.route.repeat_within_ms is None:
             _log.warning("%s: the key is in doubt: %s", self, failure.why)
         execution._release(*failure)
 

@@ -1,11 +1,13 @@
 """The refusals that a middleware makes without a node. They equal `refusals` in src/sdk/http-cases.json."""
 
 import json
-from typing import Final
+import math
+from typing import Any, Final
 
 from .response import Response
 
 _MIB: Final = 1 << 20
+_VERDICT_MS: Final = 60_000  # An operator takes longer than a worker.
 #: The largest body that a node takes, and the default of `request_bytes`.
 BODY_BYTES_MAX: Final = _MIB
 
@@ -45,6 +47,21 @@ def unavailable() -> Response:
     response = forbidden("unavailable")
     response.headers.append(("retry-after", "1"))
     return response
+
+
+def of_flow(answer: dict[str, Any]) -> Response:
+    """For a request whose flow has raised this. The cause is for the service, not for its clients."""
+    if answer["reply"] == "mismatch":
+        return _problem(422, "mismatch", "this key was used for a different request")
+    if answer["reply"] not in ("in_flight", "in_doubt"):
+        return unavailable()
+    response = _problem(409, answer["reply"], "the request has begun, and has not ended yet")
+    response.headers.append(retry_after(answer.get("retry_after_ms", 0) if answer["reply"] == "in_flight" else _VERDICT_MS))
+    return response
+
+
+def retry_after(ms: float) -> tuple[str, str]:
+    return "retry-after", str(max(math.ceil(ms / 1000), 1))
 
 
 def forbidden(reply: str) -> Response:

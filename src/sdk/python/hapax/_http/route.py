@@ -15,7 +15,7 @@ from typing import Any, Final, Literal
 from .._aio import AsyncClient
 from .._client import Client, shared_client
 from .._doubt import Doubt
-from .._options import ExceptionFilter, Exceptions, accepts, recovery_of
+from .._options import ExceptionFilter, Exceptions, accepts, duration_ms, recovery_of
 from .head import OVERRIDE_HEADERS, UNSAFE_METHODS, AllButSafeMethods, Head
 from .key_from import DEFAULT_HEADER, places_of
 from .refusals import BODY_BYTES_MAX
@@ -67,6 +67,8 @@ class RouteOptions(Rules, total=False):
     value: Callable[[Any], Any] | None
     label: Callable[[Any], Any] | None
     first_sent: Callable[[Any], Any] | None
+    only_flows: bool
+    repeat_within: timedelta | str | None
 
 
 class Route:
@@ -93,7 +95,11 @@ class Route:
         self.refusal = given.pop("refusal", None)
         self.wait_ms: int = given.pop("wait_ms", _WAIT_MS)
         self.request_bytes: int = given.pop("request_bytes", BODY_BYTES_MAX)
-        self.rules = check_rules(given)
+        self.only_flows: bool = given.pop("only_flows", False)
+        self.repeat_within_ms = duration_ms("repeat_within", given.pop("repeat_within", None))
+        self.rules = check_rules(given) | ({"only_flows": True} if self.only_flows else {})
+        #: Whether a failure of the handler may leave a doubt.
+        self.marks = self.rules.get("on_failure") != "retry" and not self.only_flows and self.repeat_within_ms is None
         self.is_webhook = "webhook" in self.rules
         self.has_secret = "secret" in self.rules
         self._check()
@@ -197,6 +203,9 @@ class Route:
         are_methods = self.methods and self.methods <= UNSAFE_METHODS
         require(are_methods, "methods must be some of POST, PATCH, PUT and DELETE")
         require(isinstance(self.required, bool), "required must be True or False")
+        require(isinstance(self.only_flows, bool), "only_flows must be True or False")
+        require(not self.only_flows or (self.repeat_within_ms is None and not self.recovery),
+                "only_flows must not be combined with repeat_within or recover: give each step its own")
         require(isinstance(self.warn, bool), "warn must be True or False")
         require(self.unavailable in ("refuse", "pass"), 'unavailable must be "refuse" or "pass"')
         require(self.verify is None or _takes(self.verify, 2), "verify must be a function of the request and its body")

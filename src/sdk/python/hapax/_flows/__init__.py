@@ -1,0 +1,1 @@
+"""Flows: work with several effects, each in a step that the node keeps a journal of."""

@@ -1,0 +1,35 @@
+"""Deletes the rows of transactions whose flows have ended long ago (F13).
+
+A row is reviewed twice. The first review that finds its flow ended cuts it loose, and the second comes a whole memory later."""
+
+import json
+import time
+from collections.abc import Callable
+from typing import Any
+
+from ..errors import Answer
+from .databases import Database, Wait
+from .rows import SQL
+
+
+def prune(call: Callable[..., Answer], database: Database, wait: Wait) -> int:
+    """Returns how many rows it has deleted. `call` is `Client.call`."""
+    deleted, now_ms = 0, int(time.time() * 1000)
+    while True:
+        with database.transaction(wait) as transaction:
+            rows, _ = transaction.execute(SQL["due"], (now_ms,))
+        if not rows:
+            return deleted
+
+        kept = [(flow if _is_unfinished(call, json.loads(flow)) else None, now_ms + keep_ms, key) for key, flow, keep_ms in rows if flow]
+        with database.transaction(wait) as transaction:
+            deleted += sum(transaction.execute(SQL["delete"], (key,))[1] for key, flow, _ in rows if not flow)
+            for values in kept:
+                transaction.execute(SQL["postpone"], values)
+
+
+def _is_unfinished(call: Callable[..., Answer], flow: dict[str, Any]) -> bool:
+    record = call("get", flow["operation"], flow["key"], key_encoding="base64", tenant=flow["tenant"])
+    is_own = record.get("revisions", {}).get("last") == flow["revision"]
+    is_erased_doubt = record["state"] == "spent" and record["until_ms"] is None
+    return is_own and (record["state"] in ("claimed", "open", "in_doubt") or is_erased_doubt)
