@@ -59,8 +59,9 @@ def mariadb(directory: Path) -> Iterator[dict[str, str]]:
     data, port = directory / "mariadb-data", free_ports()
     (data / "shop").mkdir(parents=True)
 
-    command = [program, "--no-defaults", f"--datadir={data}", f"--socket={data}/socket", "--bind-address=127.0.0.1", f"--port={port}",
-               "--skip-grant-tables", "--innodb-flush-method=nosync", "--innodb-log-file-size=8M", *["--user=root"] * (os.geteuid() == 0)]
+    command = [program, "--no-defaults", f"--datadir={data}", f"--socket={data}/socket", "--bind-address=127.0.0.1",
+               f"--port={port}", "--skip-grant-tables", "--innodb-flush-method=nosync", "--innodb-log-file-size=8M"]
+    command += ["--user=root"] if os.geteuid() == 0 else []
     with Server(command, {}, directory / "mariadb", port) as server:
         server.wait()
         yield {"MARIADB": f"mysql://test@127.0.0.1:{port}/shop"}

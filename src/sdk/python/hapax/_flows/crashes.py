@@ -80,7 +80,8 @@ def _finish(flow: Flow, plan: _Plan, loop: asyncio.AbstractEventLoop) -> Crash:
 
     # This ends the claim as a lapse would.
     client.call("release", **of_record, token=claim["token"], reason="the test has let it crash")
-    record = client.call("get", **of_record, **{name: claim[name] for name in ("request", "fields", "fingerprint") if name in claim})
+    request = {name: claim[name] for name in ("request", "fields", "fingerprint") if name in claim}
+    record = client.call("get", **of_record, **request)
 
     if step := record["flow"].get("step_in_doubt"):
         end = plan.ends[step]

@@ -18,7 +18,7 @@ Wait = Callable[[Any], Any]
 
 _DIALECTS: Final = {"postgresql": "postgres", "mysql": "mysql", "mariadb": "mysql", "sqlite": "sqlite"}
 _OPEN: Final = "a transaction is open, and its rollback would undo what the flow has recorded"
-_KINDS: Final = "a sessionmaker or an engine of SQLAlchemy, a connection of Django or its alias, or a connection or a pool of psycopg"
+_KINDS: Final = "a sessionmaker or an engine of SQLAlchemy, a connection of Django or its alias, or a connection or pool of psycopg"
 
 
 class Transaction(Protocol):
@@ -156,7 +156,7 @@ class _SqlAlchemy:
 
         with _entered(handle, wait), _entered(handle.begin(), wait):
             connection = wait(handle.connection()) if is_session else handle
-            inner = getattr(connection, "sync_connection", connection)
+            inner: Any = getattr(connection, "sync_connection", connection)
             if inner._is_autocommit_isolation():
                 raise BadValueError("a transaction needs an engine without AUTOCOMMIT")
 

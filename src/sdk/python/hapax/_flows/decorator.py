@@ -26,11 +26,11 @@ ATTRIBUTE: Final = "__hapax_flow__"
 
 def flow(operation: str, *, key: Callable[..., Any] | None = None, request: Callable[..., Any] | None = None,
          resume: Resume | None = None, client: Any = None, **options: Any) -> Decorator:
-    """Makes a function a flow, which each attempt runs from its top. So all its effects must be in the steps of its parameter `run`.
+    """Makes a function a flow, which each attempt runs from its top. So each effect must be in a step of its parameter `run`.
 
     `key`, `request` and `options` are as for `idempotent`. Without `key`, it takes the caller, the key and the fingerprint of the
-    request in whose handler it is called; that route needs `only_flows=True`. Its arguments are stored for a `Worker` until it ends;
-    `resume` stores less: `(lambda order: order.id, lambda id: {"order": load(id)})`."""
+    request in whose handler it is called; that route needs `only_flows=True`. Its arguments are stored for a `Worker` until it
+    ends; `resume` stores less: `(lambda order: order.id, lambda id: {"order": load(id)})`."""
     if refused := options.keys() & set(_NOT_FOR_FLOWS):
         raise BadValueError(f"a flow has no option {min(refused)}: give each step its own")
 
@@ -76,7 +76,8 @@ class Flow(Decorated):
         stored["caller"] = held.caller
         of_request = {"tenant": held.tenant, "fingerprint": held._grant["fingerprint"], "_flow": FlowCall(self._function, stored)}
         first_sent = {"first_sent": sent} if (sent := held._claim.get("first_sent")) else {}
-        return Call((self.operation, held.key, b""), self._work((args, kwargs), held.caller), first_sent | call.options | of_request)
+        options = first_sent | call.options | of_request
+        return Call((self.operation, held.key, b""), self._work((args, kwargs), held.caller), options)
 
     def _request_of(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         return super()._request_of(args, kwargs) if self._has_key else b""
@@ -109,7 +110,8 @@ class Flow(Decorated):
             if must_compare and self._has_key:
                 request = request_of(self._request_of(args, kwargs), fields := self._options.get("fields"))
                 claim = {name: it for name, it in run._claim.items() if name != "wait_ms"}
-                run._client.call("claim", **claim, nonce=run._nonce, request=request.form, types=request.claimed_types, fields=fields)
+                claim.update(request=request.form, types=request.claimed_types, fields=fields)
+                run._client.call("claim", **claim, nonce=run._nonce)
         except Exception as error:
             if isinstance(error, HapaxError) and not isinstance(error, Mismatch):
                 raise

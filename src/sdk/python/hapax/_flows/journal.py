@@ -1,7 +1,7 @@
 """One attempt's conversation with the node about the steps of its flow.
 
-The node holds the rules. This side counts the steps that it has passed, and carries the end of each to the next call. An end that it
-does not know is left out, and the node then stops the flow."""
+The node holds the rules. This side counts the steps that it has passed, and carries the end of each to the next call. An end that
+it does not know is left out, and the node then stops the flow."""
 
 import contextlib
 import dataclasses
@@ -82,7 +82,8 @@ class Journal:
                 stated = result_hint(work, layers) if returns is None else returns
                 return class_named(tag, self._function) if stated is Any else stated
 
-            codec = Codec(name, ExceptionFilter("rejected", rejected), ExceptionFilter("retryable", retryable), encode, decode, hint)
+            filters = ExceptionFilter("rejected", rejected), ExceptionFilter("retryable", retryable)
+            codec = Codec(name, *filters, encode, decode, hint)
             step = Step(begin, work, codec, lookup, database_of(database) if kind == "transaction" else None)
             if step.database and step.database.is_async and not self._is_async:
                 raise BadValueError("an asynchronous database needs a flow that is declared async")
@@ -250,4 +251,5 @@ class Journal:
 
 
 def _unfinished(why: str) -> InFlight:
-    return InFlight({"reply": "in_flight", "detail": f"the flow is unfinished: {why}", "unfinished": {"cause": why, "blocked": False}})
+    stopped = {"cause": why, "blocked": False}
+    return InFlight({"reply": "in_flight", "detail": f"the flow is unfinished: {why}", "unfinished": stopped})

@@ -21,7 +21,8 @@ def prune(call: Callable[..., Answer], database: Database, wait: Wait) -> int:
         if not rows:
             return deleted
 
-        kept = [(flow if _is_unfinished(call, json.loads(flow)) else None, now_ms + keep_ms, key) for key, flow, keep_ms in rows if flow]
+        kept = [(flow if _is_unfinished(call, json.loads(flow)) else None, now_ms + keep_ms, key)
+                for key, flow, keep_ms in rows if flow]
         with database.transaction(wait) as transaction:
             deleted += sum(transaction.execute(SQL["delete"], (key,))[1] for key, flow, _ in rows if not flow)
             for values in kept:

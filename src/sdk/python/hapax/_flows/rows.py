@@ -66,7 +66,7 @@ class Once:
         self.cause: Exception | None = None
 
     def run(self) -> End:
-        """Raises the database's exception if the outcome is unknown, and Mismatch or BrokenRowError for a row that cannot be used."""
+        """Raises the database's exception if the outcome is unknown, and Mismatch or BrokenRowError for an unusable row."""
         refusal = None
         for tries in range(_TRIES_MAX):
             try:

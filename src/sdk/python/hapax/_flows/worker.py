@@ -44,7 +44,7 @@ def resume(flow: Flow, row: Answer, loop: asyncio.AbstractEventLoop | None, is_s
     if loop and flow.is_async:
         contextvars.Context().run(asyncio.run_coroutine_threadsafe, attempt(), loop).result()
     else:
-        contextvars.Context().run(client.execute, *call.subject, call.work, **call.options)
+        contextvars.Context().run(lambda: client.execute(*call.subject, call.work, **call.options))
 
 
 class Worker:

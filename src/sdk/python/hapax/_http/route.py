@@ -97,7 +97,7 @@ class Route:
         self.request_bytes: int = given.pop("request_bytes", BODY_BYTES_MAX)
         self.only_flows: bool = given.pop("only_flows", False)
         self.repeat_within_ms = duration_ms("repeat_within", given.pop("repeat_within", None))
-        self.rules = check_rules(given) | ({"only_flows": True} if self.only_flows else {})
+        self.rules: dict[str, Any] = check_rules(given) | ({"only_flows": True} if self.only_flows else {})
         #: Whether a failure of the handler may leave a doubt.
         self.marks = self.rules.get("on_failure") != "retry" and not self.only_flows and self.repeat_within_ms is None
         self.is_webhook = "webhook" in self.rules

@@ -10,7 +10,8 @@ import sqlalchemy
 from sqlalchemy import URL, NullPool, make_url, text
 
 _directory = tempfile.TemporaryDirectory()
-POSTGRESQL = make_url(os.environ["POSTGRESQL"].removeprefix("jdbc:")).set(drivername="postgresql+psycopg", username="test", query={})
+_given = make_url(os.environ["POSTGRESQL"].removeprefix("jdbc:"))
+POSTGRESQL = _given.set(drivername="postgresql+psycopg", username="test", query={})
 MARIADB = make_url(os.environ["MARIADB"]).set(drivername="mysql+pymysql")
 SQLITE = URL.create("sqlite", database=f"{_directory.name}/shop.db")
 URLS = {"postgres": POSTGRESQL, "mysql": MARIADB, "sqlite": SQLITE}

@@ -9,6 +9,7 @@ from contextlib import closing
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[5]
+PAY = [sys.executable, "pay.py"]
 
 
 def test_the_guides_payment_is_finished_after_a_crash(tmp_path):
@@ -19,14 +20,14 @@ def test_the_guides_payment_is_finished_after_a_crash(tmp_path):
     table = subprocess.check_output([os.environ["HAPAX_PROGRAM"], "sql", "sqlite"], text=True)
 
     def output(*arguments, **env):
-        done = subprocess.run([sys.executable, "pay.py", *arguments], cwd=tmp_path, env=os.environ | env, text=True, capture_output=True)
+        done = subprocess.run([*PAY, *arguments], cwd=tmp_path, env=os.environ | env, text=True, capture_output=True)
         assert done.stderr == ""
         return done.stdout
 
     with closing(sqlite3.connect(tmp_path / "shop.db")) as shop:
         shop.executescript(table + "CREATE TABLE ledger (what, id, cents)")
         assert output("p-1", "1234", CRASH="1") == "charging 1234\n"
-        with subprocess.Popen([sys.executable, "pay.py"], cwd=tmp_path, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as worker:
+        with subprocess.Popen(PAY, cwd=tmp_path, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as worker:
             assert worker.stdout.readline() == "mailing p-1\n"
         assert output("p-1", "1234") == "paid: {'receipt': 1}\n"
         assert output("p-1", "9999") == "refused: this payment has another amount\n"

@@ -11,7 +11,7 @@ import psycopg
 import psycopg_pool
 import pytest
 import sqlalchemy
-from databases import CONNINFO, POSTGRESQL, SQLITE, URLS, booked, reset, sql
+from databases import CONNINFO, POSTGRESQL, URLS, booked, reset, sql
 from django.db import connections, transaction
 from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from sqlalchemy.orm import sessionmaker
@@ -41,7 +41,7 @@ def with_cursor(db, statement):
         cursor.execute(statement)
 
 
-@pytest.fixture(params=[f"{kind}-{dialect}" for kind in ("session", "serializable", "django") for dialect in URLS] + ["pool-postgres"])
+@pytest.fixture(params=["pool-postgres", *(f"{kind}-{it}" for kind in ("session", "serializable", "django") for it in URLS)])
 def adapter(request):
     kind, dialect = request.param.split("-")
     reset(dialect)
@@ -216,7 +216,8 @@ def test_a_commit_whose_answer_is_lost_is_found(monkeypatch, kind, dialect):
             adapter = Adapter(dialect, dialect, with_cursor)
             stack.callback(connections.close_all)
         elif kind == "pool":
-            adapter = Adapter(dialect, stack.enter_context(psycopg_pool.ConnectionPool(CONNINFO, kwargs={"port": port})), with_cursor)
+            pool = stack.enter_context(psycopg_pool.ConnectionPool(CONNINFO, kwargs={"port": port}))
+            adapter = Adapter(dialect, pool, with_cursor)
         else:
             engine = sqlalchemy.create_engine(URLS[dialect].set(port=port), poolclass=sqlalchemy.NullPool)
             adapter = Adapter(dialect, sessionmaker(engine), with_sqlalchemy)
@@ -238,7 +239,7 @@ def test_an_asynchronous_flow_books_once_after_a_crash_anywhere(driver):
         if driver == "psycopg":
             async with await psycopg.AsyncConnection.connect(CONNINFO) as connection:
                 return await run.transaction("book", connection, lambda db: book(db, key))
-        engine = create_async_engine((SQLITE if dialect == "sqlite" else POSTGRESQL).set(drivername=driver), poolclass=sqlalchemy.NullPool)
+        engine = create_async_engine(URLS[dialect].set(drivername=driver), poolclass=sqlalchemy.NullPool)
         return await run.transaction("book", async_sessionmaker(engine), lambda db: book(db, key))
 
     def check(_):

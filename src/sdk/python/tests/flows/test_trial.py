@@ -1,4 +1,4 @@
-"""Payments through a real service, while its provider fails and its processes and nodes are killed. One judge looks at the effects."""
+"""Payments through a real service, while its provider fails and its processes and nodes are killed."""
 
 import contextlib
 import json
@@ -66,7 +66,8 @@ def place(number, services, retries):
         service = services[(number + attempt) % len(services)]
         service.is_up.wait()
         with contextlib.suppress(requests.RequestException):
-            response = requests.post(f"http://127.0.0.1:{service.port}/orders", json=order, headers={"Idempotency-Key": order["id"]})
+            url = f"http://127.0.0.1:{service.port}/orders"
+            response = requests.post(url, json=order, headers={"Idempotency-Key": order["id"]})
             if response.status_code in (201, 402) or not retries or "in_doubt" in response.text:
                 return response.status_code
             time.sleep(float(response.headers.get("Retry-After", 1)))
@@ -109,12 +110,14 @@ class Killer:
 def test_each_charge_is_booked_once_and_no_mail_goes_twice(tmp_path, retries):
     reset("postgres")
     seed = int(os.environ.get("SEED", 0))
-    with running_cluster(os.environ["HAPAX_PROGRAM"], tmp_path, count=3) as cluster, World(seed) as world, contextlib.ExitStack() as stack:
+    with World(seed) as world, contextlib.ExitStack() as stack:
+        cluster = stack.enter_context(running_cluster(os.environ["HAPAX_PROGRAM"], tmp_path, count=3))
         threading.Thread(target=world.serve_forever, daemon=True).start()
         stack.callback(world.shutdown)
         env = {"HAPAX_NODES": cluster.nodes, "WORLD": f"http://127.0.0.1:{world.server_port}", "DATABASE": str(POSTGRESQL)}
         command = ["sh", "-c", 'exec "$0" -m uvicorn --app-dir "$1" --port $PORT --no-access-log trial_service:app']
-        services = [stack.enter_context(Server([*command, sys.executable, os.path.dirname(__file__)], env, tmp_path / it)) for it in "ab"]
+        command += [sys.executable, os.path.dirname(__file__)]
+        services = [stack.enter_context(Server(command, env, tmp_path / it)) for it in "ab"]
         for service in services:
             service.wait()
             service.is_up = threading.Event()
@@ -140,7 +143,7 @@ def test_each_charge_is_booked_once_and_no_mail_goes_twice(tmp_path, retries):
         for row in doubts:
             assert row["flow"]["step_in_doubt"] == "mail" and int(row["holder"]["name"].split()[-1]) in killer.pids, row
             verdict = "complete" if row["key"] in world.mails else "release"
-            client.call("resolve", "pay", row["key"], token=row["token"], step="mail", verdict=verdict, reason="the mail server's log")
+            client.call("resolve", "pay", row["key"], token=row["token"], step="mail", verdict=verdict, reason="the mail log")
         until("the flows to end after their verdicts", lambda: not unended())
 
         charged, rows = sorted(world.charges.values()), booked("postgres")
