@@ -14,15 +14,25 @@ phase_sdks() {
     "$venv/bin/python" src/sdk/check "$program"
 }
 
-# Flows in Python: each database adapter against its server, a crash at each place, and payments through a service under kills.
-phase_flows() {
+# Runs a language's tests of flows, and adds their totals in the form that is counted.
+test_flows() {
     need_languages
     need pg_ctlcluster postgresql
     need mariadb-install-db mariadb-server-core
     build_debug
-    src/sdk/python/tasks "$HAPAX_SDK_WORK/python" prepare
-    HAPAX_PROGRAM=$program src/sdk/python/tasks "$HAPAX_SDK_WORK/python" test-flows |
+    "src/sdk/$1/tasks" "$HAPAX_SDK_WORK/$1" prepare || return
+    HAPAX_PROGRAM=$program "src/sdk/$1/tasks" "$HAPAX_SDK_WORK/$1" test-flows |
         sed -E 's/^([0-9]+) passed; 0 failed; ([0-9]+) skipped$/test result: ok. \1 passed; 0 failed; \2 ignored;/'
+}
+
+# Each database adapter against its server, a crash at each place of a flow, and payments through a service under kills.
+phase_flows() {
+    PYTEST_ADDOPTS="-k 'not all_clients_retry'" test_flows python
+}
+
+# Those payments with clients that retry, and so wait for each dead request's lease.
+phase_retried_flows() {
+    PYTEST_ADDOPTS="-k all_clients_retry" test_flows python
 }
 
 # Gateway, layer and every middleware against the one table of cases.

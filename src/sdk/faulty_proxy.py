@@ -22,7 +22,7 @@ def problem(reply: str, definite: bool) -> bytes:
 
 
 SHADOW = {"reply": "granted", "token": "0", "attempt": 0, "lease_left_ms": 0, "prior_mark": False,
-          "shadow_of": {"reply": "superseded", "current": "7"}}
+          "step_key": "00000000-0000-4000-8000-000000000001", "shadow_of": {"reply": "superseded", "current": "7"}}
 
 #: Status and body of answers that no node gave; with True, the node gets the request all the same.
 ANSWERS = {

@@ -285,6 +285,8 @@ impl Caller {
             resumable: true,
             dated: None,
             is_lasting: false,
+            flow: None,
+            holder: None,
         };
         match self.call(order, Ask::Claim(ask)).await {
             Some((Reply::Granted(granted), span, _)) => self.hold(order, &granted, span).await,

@@ -106,7 +106,7 @@ class Killer:
             self._due.clear()
 
 
-@pytest.mark.parametrize("retries", [False, True], ids=["no client retries", "all clients retry"])
+@pytest.mark.parametrize("retries", [False, True], ids=["no_client_retries", "all_clients_retry"])
 def test_each_charge_is_booked_once_and_no_mail_goes_twice(tmp_path, retries):
     reset("postgres")
     seed = int(os.environ.get("SEED", 0))
