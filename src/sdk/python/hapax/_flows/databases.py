@@ -167,7 +167,9 @@ class _SqlAlchemy:
                 event.remove(inner, "commit", _refuse_commit)
 
 
-def _refuse_commit(_connection: object) -> None:
+def _refuse_commit(connection: Any) -> None:
+    # SQLAlchemy takes a failed commit for the end of the transaction, so the next one on this connection would commit the work.
+    connection.dialect.do_rollback(connection.connection)
     raise RuntimeError("the work must not commit: its transaction commits with its result")
 
 

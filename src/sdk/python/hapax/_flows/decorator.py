@@ -144,6 +144,8 @@ def _claim_of(request: RequestScope | None, operation: str) -> Any:
     """The request's own claim, which each flow without a key may take once."""
     if not request or not request.only_flows or not request.execution:
         raise BadValueError(f"the flow {operation} has no `key`, so it needs a request with one, on a route with only_flows=True")
+    if operation == request.execution._claim["operation"]:
+        raise BadValueError(f"the flow {operation} would wait for its own request: give the route another operation")
     if operation in request.flows:
         raise RuntimeError(f"the flow {operation} has no `key`, so a second call in one request would replay the first")
     request.flows.add(operation)

@@ -99,12 +99,12 @@ def _end(outcome: str, form: Any, headers: Sequence[tuple[str, str]]) -> End:
 
 
 def class_named(tag: Tag, function: Callable[..., Any]) -> Any:
-    """The class that a tag names, if the function's module has exactly one of that name, itself or in a module that it imports.
+    """The class that a tag names: that of the function's module, or else the only one in the modules that it imports.
 
     A lambda has no annotation, and every process with the same code finds the same class."""
     if not tag or tag[0] != "class":
         return Any
     names = getattr(inspect.unwrap(function), "__globals__", {})
-    spaces = [names, *(vars(it) for it in list(names.values()) if inspect.ismodule(it))]
+    spaces = [names] if tag[1] in names else [vars(it) for it in list(names.values()) if inspect.ismodule(it)]
     found = {it for space in spaces if isinstance(it := space.get(tag[1]), type)}
     return found.pop() if len(found) == 1 else Any

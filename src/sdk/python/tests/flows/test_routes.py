@@ -130,3 +130,16 @@ def test_a_handler_with_a_window_runs_again_with_the_same_key(serve):
     provider, lose = Provider(), fails(OSError())
     post = serve(lambda run: [str(provider.charge(run.step_key)), lose()][0], repeat_within="23h")
     assert ([post(b"a")[0] for _ in range(3)], list(provider.calls.values())) == ([500, 201, 201], [2])
+
+
+def test_a_flow_with_the_operation_of_its_route_is_refused_at_once(serve):
+    errors, flow = [], hapax.flow("request", wait_ms=0)(lambda run: "paid")
+
+    def work(_):
+        with pytest.raises(ValueError, match="another operation") as caught:
+            flow()
+        errors.append(caught.value)
+        return ""
+
+    serve(work, only_flows=True)(b"a")
+    assert len(errors) == 1

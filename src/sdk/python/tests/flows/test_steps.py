@@ -176,3 +176,13 @@ def test_a_doubt_has_the_key_that_its_work_had(client):
         client.execute("pay", "k", 1, lambda run: keys.append(run.step_key) or 1 / 0)
     counts = client.reconcile("pay", find, after=timedelta(0))
     assert keys[0] == keys[1] and [doubt.key for doubt in counts.released_keys] == ["k"]
+
+
+@dataclass
+class Item:
+    name: str
+
+
+def test_a_result_has_the_modules_own_class_although_a_library_has_one_of_that_name():
+    assert Item is not pytest.Item
+    assert pay(lambda key, run: run.step("a", lambda _: Item("x")).name)("k") == "x"

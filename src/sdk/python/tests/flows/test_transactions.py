@@ -283,3 +283,18 @@ def test_a_row_is_pruned_only_a_memory_after_its_flow_has_ended(client, adapter)
         sql(adapter.dialect, "UPDATE hapax_steps SET review_at_ms = review_at_ms - keep_ms - 1")
         pruned.append(client.prune(adapter.database))
     assert pruned == [0, 0, 1, 0] and len(sql(adapter.dialect, "SELECT * FROM hapax_steps")) == 1
+
+
+@pytest.mark.parametrize("dialect", URLS)
+def test_the_commit_of_a_session_is_refused_and_no_later_commit_takes_its_work_along(dialect):
+    reset(dialect)
+    engine = sqlalchemy.create_engine(URLS[dialect])
+
+    def work(db):
+        with_sqlalchemy(db, "INSERT INTO ledger VALUES ('k', 1)")
+        db.commit()
+
+    with pytest.raises(hapax.InFlight, match="the work must not commit"):
+        pay(lambda key, run: run.transaction("book", sessionmaker(engine), work))("k")
+    engine.dispose()
+    assert booked(dialect) == []
