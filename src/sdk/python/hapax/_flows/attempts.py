@@ -3,7 +3,6 @@
 import inspect
 from collections.abc import Callable
 from dataclasses import dataclass
-from functools import partial
 from typing import Any, NoReturn
 
 from .._attempt import Attempt, Driver, Handover
@@ -138,7 +137,7 @@ class TransactionAttempt(Attempt):
                 raise BadValueError("asynchronous work must be declared async") from None
 
         row = Row.of(run.step_key, self.claim, run._grant)
-        once = Once(self._database, waiter(self._finish), row, work, partial(codec.failure, scope=self._writes))
+        once = Once(self._database, waiter(self._finish), row, work, codec.failure, self._writes)
         try:
             with self.working():
                 end = once.run()

@@ -149,6 +149,8 @@ class _SqlAlchemy:
     def transaction(self, wait: Wait) -> Iterator[Transaction]:
         from sqlalchemy import event
 
+        from .._transactions.sqlalchemy import on_change
+
         is_session = callable(self._source)
         handle = self._source() if is_session else self._source.connect()
         if is_session and handle.in_transaction():  # A scoped session may be in use.
@@ -160,6 +162,7 @@ class _SqlAlchemy:
             if inner._is_autocommit_isolation():
                 raise BadValueError("a transaction needs an engine without AUTOCOMMIT")
 
+            on_change(getattr(handle, "sync_session", handle) if is_session else None)  # So it is not taken for another one.
             event.listen(inner, "commit", _refuse_commit)
             try:
                 yield _Statements(handle, connection, wait)

@@ -22,6 +22,7 @@ from .._recover import Found
 from .._run import OFFERED_S, Run, spawn
 from .._scope import Scope
 from .._text import message
+from .._transactions.writes import Writes
 from ..errors import Answer, HapaxError, InDoubt, InFlight, LostLease, Mismatch, Unavailable
 from . import crash_points
 from .databases import Database, database_of, refuse_open_transaction, waiter
@@ -175,7 +176,7 @@ class Journal:
 
     def _do(self, step: Step, key: str) -> tuple[End, BaseException | None]:
         """Raises the step's own exception if its outcome is unknown."""
-        name, scope = step.begin["name"], Scope()
+        name, scope = step.begin["name"], Writes()
         if crash_points.plan and step.begin["kind"] != "read":
             crash_points.plan.note_step(name, None)
         crash_points.reach(f"before {name}")
@@ -183,7 +184,7 @@ class Journal:
             with scope.entered():
                 if step.database:
                     return self._transact(step, step.database, key, scope)
-                return step.codec.success(*self._invoke(step.work, *([] if step.begin["kind"] == "read" else [key]))), None
+                success = step.codec.success(*self._invoke(step.work, *([] if step.begin["kind"] == "read" else [key])))
         except Exception as error:
             end = None if step.database else step.codec.failure(error, scope)
             if end is None and step.begin["kind"] == "read":
@@ -192,8 +193,15 @@ class Journal:
                 self.cause = f"the step {name} raised {type(error).__name__}"
                 raise
             return end, error
+        finally:
+            scope.is_working = False
 
-    def _transact(self, step: Step, database: Database, key: str, scope: Scope) -> tuple[End, BaseException | None]:
+        if scope.is_pending:  # Its outcome is unknown, and stays so.
+            with self._blocking():
+                raise RuntimeError(f"a rollback could undo what the step {name} has written: use run.transaction, or commit in it")
+        return success, None
+
+    def _transact(self, step: Step, database: Database, key: str, scope: Writes) -> tuple[End, BaseException | None]:
         def work(handle: Any) -> End:
             if database.is_async:
                 return step.codec.success(*self._invoke(step.work, handle))
@@ -203,7 +211,7 @@ class Journal:
             return step.codec.success(*self._finish(value))
 
         row = Row.of(key, self._run._claim, self._run._grant)
-        once = Once(database, waiter(self._finish), row, work, partial(step.codec.failure, scope=scope))
+        once = Once(database, waiter(self._finish), row, work, step.codec.failure, scope)
         try:
             return once.run(), once.cause
         except (Mismatch, BrokenRowError) as error:

@@ -13,6 +13,7 @@ from importlib import resources
 from typing import Any, Final
 
 from .._text import message
+from .._transactions.writes import Writes
 from ..errors import Answer, Mismatch
 from . import crash_points
 from .databases import Database, Transaction, Wait, fault_of
@@ -58,7 +59,8 @@ class Once:
     """One attempt at a transaction. `work` gives the end of a success, and `classify` that of an exception which is a verdict."""
 
     def __init__(self, database: Database, wait: Wait, row: Row, work: Callable[[Any], End],
-                 classify: Callable[[BaseException], End | None]) -> None:
+                 classify: Callable[[BaseException, Writes], End | None], writes: Writes) -> None:
+        self._writes = writes
         self._database, self._wait, self._row, self._work, self._classify = database, wait, row, work, classify
         self._may_have_committed = False
         self._has_worked = False
@@ -128,10 +130,12 @@ class Once:
             transaction.execute(SQL["restore_wait"][dialect])
 
     def _do_work(self, transaction: Transaction) -> End:
-        self._has_worked = True
+        self._has_worked, own = True, self._writes.open
         try:
             end = self._work(transaction.handle)
             transaction.flush()
+            if self._writes.open - own:
+                raise RuntimeError("a rollback could undo what it wrote in another transaction: write through the one it is given")
         except Exception as error:
             if fault_of(error) == "collision":
                 raise
@@ -145,7 +149,7 @@ class Once:
 
     def _undo(self, error: Exception) -> _Undo:
         self.cause = error
-        return _Undo(self._classify(error) or nothing_happened(self._why(error)))
+        return _Undo(self._classify(error, self._writes) or nothing_happened(self._why(error)))
 
     def _why(self, error: Exception) -> str:
         """The message of the application's exception may hold secrets."""

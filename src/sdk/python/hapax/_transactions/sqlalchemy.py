@@ -52,7 +52,8 @@ def _on_statement(connection: Any, _cursor: object, statement: str, *_: object) 
         _join(connection.get_transaction(), connection.get_nested_transaction(), "_previous_nested")
 
 
-def _on_change(session: Any) -> None:
+def on_change(session: Any) -> None:
+    """Follows the session's open transaction, if it has one."""
     if session is not None and session.in_transaction():
         _join(session.get_transaction(), session.get_nested_transaction(), "parent")
 
@@ -101,7 +102,7 @@ def _watch_change(owner: type, name: str, session_of: Callable[[Any], Any]) -> N
     def watched(self: Any, *args: Any, **kwargs: Any) -> Any:
         result = method(self, *args, **kwargs)
         if working():
-            _on_change(session_of(self))
+            on_change(session_of(self))
         return result
 
     setattr(owner, name, watched)

@@ -38,6 +38,11 @@ class Writes(Scope):
         """Whether the work's success does not stand yet."""
         return bool(self._open) or self._is_undone
 
+    @property
+    def open(self) -> frozenset[Hashable]:
+        with self._lock:
+            return frozenset(self._open)
+
     def join(self, transaction: Hashable) -> bool:
         """Returns whether the transaction is new to this work. The caller must then report its end."""
         with self._lock:

@@ -14,7 +14,7 @@ import sqlalchemy
 from databases import CONNINFO, POSTGRESQL, URLS, booked, reset, sql
 from django.db import connections, transaction
 from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
-from sqlalchemy.orm import sessionmaker
+from sqlalchemy.orm import DeclarativeBase, sessionmaker
 from support import Declined, Frozen, end_lease, fails, record
 
 import hapax
@@ -298,3 +298,45 @@ def test_the_commit_of_a_session_is_refused_and_no_later_commit_takes_its_work_a
         pay(lambda key, run: run.transaction("book", sessionmaker(engine), work))("k")
     engine.dispose()
     assert booked(dialect) == []
+
+
+@pytest.mark.parametrize("kind", ["step", "transaction", "one transaction"])
+def test_work_that_leaves_a_write_in_another_open_transaction_has_not_succeeded(client, kind):
+    reset("postgres")
+    engine = sqlalchemy.create_engine(POSTGRESQL)
+    of_request = sessionmaker(engine)()
+
+    def work(_):
+        with_sqlalchemy(of_request, "INSERT INTO ledger VALUES ('k', 1)")
+
+    call = {
+        "step": pay(lambda key, run: [run.step("book", work), run.step("mail", str)]),
+        "transaction": pay(lambda key, run: [run.transaction("book", engine, work), run.step("mail", str)]),
+        "one transaction": hapax.idempotent("pay", key=str, transaction=engine)(work),
+    }[kind]
+    with of_request, pytest.raises(hapax.HapaxError, match="a rollback could undo"):
+        call("k")
+    engine.dispose()
+    row = record(client, "k")
+    assert row["state"] != "completed" and "success" not in str(row.get("flow"))
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_objects_of_the_given_session_are_flushed_and_committed(is_async):
+    class Base(DeclarativeBase):
+        pass
+
+    class Entry(Base):
+        __table__ = sqlalchemy.Table("ledger", Base.metadata, sqlalchemy.Column("name", sqlalchemy.String, primary_key=True))
+
+    def flow(key, run):
+        return run.transaction("book", Session, lambda db: db.add(Entry(name=key)))
+
+    async def async_flow(key, run):
+        return await flow(key, run)
+
+    reset("postgres")
+    engine = (create_async_engine if is_async else sqlalchemy.create_engine)(POSTGRESQL, poolclass=sqlalchemy.NullPool)
+    Session = (async_sessionmaker if is_async else sessionmaker)(engine)
+    asyncio.run(pay(async_flow)("k")) if is_async else pay(flow)("k")
+    assert booked("postgres") == ["k"]
