@@ -16,7 +16,7 @@ var (
 	ErrRejected = errors.New("hapax: rejected")
 	// ErrUnrecorded means that the work ran here, but the cluster has not confirmed an outcome.
 	ErrUnrecorded = errors.New("hapax: the outcome is not recorded")
-	// ErrInFlight means that another caller is still running the work.
+	// ErrInFlight means that another caller is still running the work, or that a flow is unfinished.
 	ErrInFlight = errors.New("hapax: in flight")
 	// ErrInDoubt means that the work may have happened. It does not run until [Error.Doubt] is resolved.
 	ErrInDoubt = errors.New("hapax: in doubt")
@@ -30,7 +30,7 @@ var (
 	ErrSuperseded = errors.New("hapax: superseded")
 	// ErrRevisionConflict means that [Error.Current] is not what [Expect] says. This call ran nothing.
 	ErrRevisionConflict = errors.New("hapax: revision conflict")
-	// ErrTryAgain means that the work returned [NothingHappened].
+	// ErrTryAgain means that the work returned [NothingHappened], or that a read or a transaction failed without an effect.
 	ErrTryAgain = errors.New("hapax: try again")
 	// ErrUnavailable means that no node answered in time, or with the field "gap" that the key's record may be lost.
 	// From [Execute], it means that this call did not run the work.
@@ -61,6 +61,7 @@ type Error struct {
 	Fields     []string      // the parts that differ in a mismatch, or the member that is invalid
 	RetryAfter time.Duration // when to ask again, for ErrInFlight
 	Doubt      *Doubt        // for ErrInDoubt
+	Blocked    bool          // for ErrInFlight: the flow stands still until its code changes, or an operator decides
 	Revision   *int64        // the one that is in flight or in doubt, which need not be the caller's; nil for a plain key
 	Current    *int64        // the highest revision that has succeeded, or nil; for ErrSuperseded and ErrRevisionConflict
 	Outcome    Outcome       // how the work ended; empty if it did not run, failed, or that is unknown
@@ -69,6 +70,8 @@ type Error struct {
 	// Cause is the error that led to this one, such as the work's own. It is deliberately not unwrapped: if work calls Execute
 	// for another key, what is true of the inner key must not pass for the state of the outer one.
 	Cause error
+
+	refusedIn *FlowRun // for the refusal of a step
 }
 
 func (e *Error) Error() string {
@@ -112,7 +115,7 @@ func exported(address wire.Address, err error) error {
 	e := &Error{
 		Reply: refusal.Name, Detail: refusal.Description(), Fields: refusal.Fields,
 		Outcome: Outcome(refusal.Outcome), RetryAfter: wire.Millis(refusal.RetryAfterMS),
-		Revision: refusal.Revision, Current: refusal.Current,
+		Revision: refusal.Revision, Current: refusal.Current, Blocked: refusal.Unfinished.Blocked,
 	}
 	if refusal.Field != "" {
 		e.Fields = []string{refusal.Field}

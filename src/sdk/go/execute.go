@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"time"
 
@@ -36,6 +37,7 @@ type Executed[T any] struct {
 //   - With a result or [Reject], the key is completed.
 //   - With [NothingHappened], the key is released.
 //   - With any other error, a panic or runtime.Goexit, the key is in doubt. The error or panic reaches the caller.
+//     With [RepeatWithin], the next call runs the work again instead.
 //
 // ctx can cancel Execute only until the work begins, because an interrupted effect is in doubt. The work's context has the
 // values of ctx. It is cancelled when Execute returns, or with the cause [ErrLostLease] if the lease cannot be renewed.
@@ -54,8 +56,9 @@ func Execute[T any](
 		return Executed[T]{}, err
 	}
 	o.claim.Request = request
+	o.manualMark = o.manualMark || o.repeatWithin != nil // Its grant begins its step.
 	e := execution{options: o, client: c, address: c.address(Address{o.tenant, operation, key})}
-	held, stored, err := e.acquire(ctx)
+	held, stored, err := e.acquire(ctx, wire.Body{"repeat_within_ms": o.repeatWithinMS()})
 	if err != nil {
 		return Executed[T]{}, exported(e.address, err)
 	}
@@ -90,9 +93,9 @@ func checkResultType(t reflect.Type, o *options) error {
 	case found == nil:
 		return nil
 	case o.lookup == nil:
-		return invalid("the lookup of Recover is nil", nil)
+		return invalid("the lookup of Recover or Lookup is nil", nil)
 	case !found.AssignableTo(t) && reflect.PointerTo(found) != t:
-		return invalid(fmt.Sprintf("Recover finds %v, but the work returns %v", found, t), nil)
+		return invalid(fmt.Sprintf("the lookup finds %v, but the work returns %v", found, t), nil)
 	}
 	return nil
 }
@@ -126,12 +129,23 @@ type execution struct {
 	address wire.Address
 }
 
+func (e execution) log() *slog.Logger { return e.client.wire().Log(e.address) }
+
 // acquire returns the lease under which to run the work, or else the reply with the stored outcome.
-func (e execution) acquire(ctx context.Context) (*lease.Lease, *wire.Reply, error) {
+// form has the members of a flow or a one-step form.
+func (e execution) acquire(ctx context.Context, form wire.Body) (*lease.Lease, *wire.Reply, error) {
 	bodies, err := e.client.claimBodies(e.address.Operation, e.claim)
 	if err != nil {
 		return nil, nil, err
 	}
+	for _, body := range bodies {
+		body.Add(form)
+	}
+	return e.acquireWith(ctx, bodies...)
+}
+
+// acquireWith is acquire for the members of a claim, in each form of its request.
+func (e execution) acquireWith(ctx context.Context, bodies ...wire.Body) (*lease.Lease, *wire.Reply, error) {
 	lease.NoteClaim(ctx)
 
 	deadline := time.Now()
@@ -180,7 +194,7 @@ func (e execution) claimOnce(ctx context.Context, body wire.Body, waitUntil time
 		return nil, reply, err
 	}
 	grant := lease.Grant{
-		Address: e.address, Reply: reply, Sent: claim.Sent,
+		Address: e.address, Reply: reply, Sent: claim.Sent, Nonce: claim.Nonce(),
 		Length: e.claim.Lease, Timeout: client.Timeout(), Value: e.claim.Value, Revision: e.claim.Revision,
 	}
 	held, err := lease.Begin(ctx, client, grant, !e.manualMark)
@@ -197,7 +211,7 @@ func (e execution) fail(held *lease.Lease, err error) error {
 		return &Error{Reply: "try_again", Cause: err}
 	}
 	if ending.Matches(err, e.rejected) {
-		return e.reject(held, map[string]string{"error": typeName(err), "message": wire.Clip(err.Error(), maxRefusalText)}, err)
+		return e.reject(held, describeRefusal(err, maxRefusalText), err)
 	}
 	reason := fmt.Sprintf("the work returned %T", err) // Not its text, which may hold secrets.
 	if ending.Matches(err, e.retryable) {
@@ -221,6 +235,11 @@ func (e execution) reject(held *lease.Lease, why any, cause error) error {
 
 func (e execution) complete(held *lease.Lease, c completion) error {
 	_, err := held.Complete("complete", c.body(held.Context(), e.client, e.address, e.retention))
+	return e.unrecorded(c, err)
+}
+
+// unrecorded returns the error for an outcome whose recording returned err, or nil.
+func (e execution) unrecorded(c completion, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -229,6 +248,11 @@ func (e execution) complete(held *lease.Lease, c completion) error {
 		reply = "fenced"
 	}
 	return &Error{Reply: reply, Detail: "the work ran", Outcome: c.outcome, Result: c.result, Cause: exported(e.address, err)}
+}
+
+// describeRefusal returns the result for an error that Rejected matches.
+func describeRefusal(err error, limit int) any {
+	return map[string]string{"error": typeName(err), "message": wire.Clip(err.Error(), limit)}
 }
 
 func typeName(err error) string {

@@ -3,6 +3,7 @@ package hapax
 import (
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 
 const defaultWait = 30 * time.Second
 
-// An Option configures [Execute]. All options are checked before the claim.
+// An Option configures [Execute], a [Flow] or one of its steps. All options are checked before the claim or the step.
 type Option func(*options)
 
 type options struct {
@@ -25,14 +26,27 @@ type options struct {
 	lookup       untypedLookup
 	lookupType   reflect.Type
 	recoverAfter time.Duration
+	isStepLookup bool // the lookup is that of Lookup, not of Recover
+	repeatWithin *time.Duration
 }
 
 func newOptions(opts []Option) (*options, error) {
-	o := &options{claim: ClaimParams{Wait: defaultWait}}
+	o, err := applyOptions(options{claim: ClaimParams{Wait: defaultWait}}, opts)
+	if err == nil && o.isStepLookup {
+		return nil, invalid("Lookup is for a step of a flow: use Recover", nil)
+	}
+	return o, err
+}
+
+func applyOptions(defaults options, opts []Option) (*options, error) {
+	o := &defaults
 	for _, apply := range opts {
 		apply(o)
 	}
-	err := errors.Join(wire.CheckDuration("Retention", o.retention), wire.CheckDuration("the time of Recover", o.recoverAfter))
+	err := errors.Join(wire.CheckDuration("Retention", o.retention), wire.CheckDuration("the time of Recover or Lookup", o.recoverAfter))
+	if o.repeatWithin != nil && *o.repeatWithin < time.Millisecond {
+		err = errors.Join(err, fmt.Errorf("RepeatWithin is %v, but must be at least 1ms", *o.repeatWithin))
+	}
 	if o.hasFirstSent && o.claim.FirstSent.IsZero() {
 		err = errors.Join(err, errors.New("FirstSent is the zero time"))
 	}
@@ -102,6 +116,34 @@ func Retryable(match func(error) bool) Option { return func(o *options) { o.retr
 // any other error or a panic. For work without a result, return &struct{}{}.
 func Recover[T any](after time.Duration, lookup func(context.Context, Doubt) (*T, error)) Option {
 	return func(o *options) {
-		o.recoverAfter, o.lookup, o.lookupType = after, untyped(lookup), reflect.TypeFor[T]()
+		o.recoverAfter, o.lookup, o.lookupType, o.isStepLookup = after, untyped(lookup), reflect.TypeFor[T](), false
 	}
+}
+
+// RepeatWithin says that the work is one call with the step's key, which the provider takes again without a second effect. After an
+// unknown outcome, it runs again for this long from its first begin, and is only then in doubt. Make that shorter than the provider's
+// memory, by the longest time that a call can be on its way.
+//
+// It applies to [FlowRun.Step], and to [Execute], whose work has the key from [Run.StepKey].
+func RepeatWithin(window time.Duration) Option { return func(o *options) { o.repeatWithin = &window } }
+
+// Lookup is [Recover] for [FlowRun.Step]: after an unknown outcome, it asks the provider about the step's key. That nothing happened
+// counts only once after has passed since the step's last attempt. It needs no role.
+func Lookup[T any](after time.Duration, lookup func(ctx context.Context, key string) (*T, error)) Option {
+	var ofDoubt func(context.Context, Doubt) (*T, error)
+	if lookup != nil {
+		ofDoubt = func(ctx context.Context, d Doubt) (*T, error) { return lookup(ctx, d.StepKey) }
+	}
+	return func(o *options) {
+		Recover(after, ofDoubt)(o)
+		o.isStepLookup = true
+	}
+}
+
+// repeatWithinMS returns the member for the node.
+func (o *options) repeatWithinMS() any {
+	if o.repeatWithin == nil {
+		return nil
+	}
+	return o.repeatWithin.Milliseconds()
 }

@@ -29,6 +29,7 @@ type Record struct {
 	Since, Until time.Time // when the state began, and when it ends without further calls
 
 	Revisions *Revisions // nil for a plain key
+	Flow      *Journal   // nil unless it is a flow or a one-step form that has not ended
 	Imported  bool       // the record comes from an import
 
 	// These describe the last attempt.
@@ -43,6 +44,21 @@ type Record struct {
 	Outcome Outcome
 	Result  *Result
 	Digest  string // of the outcome
+}
+
+// A Journal describes a flow that has not ended.
+type Journal struct {
+	Started     time.Time
+	Steps       []JournalStep
+	Blocked     bool   // the same code would stop at the same place again
+	StepInDoubt string // empty in a doubt about the whole flow
+}
+
+// A JournalStep is one step of a flow.
+type JournalStep struct {
+	Name   string
+	Kind   string // "step", "transaction" or "read"
+	Status string // "open", "success", "rejected", "spent" or "nothing_happened"
 }
 
 // GetParams are the arguments of [Client.Get].
@@ -89,11 +105,22 @@ func (c *Client) Records(ctx context.Context, q Query, visit func(Record) error)
 func recordOf(a wire.Address, r *wire.Reply) Record {
 	return Record{
 		Address: Address(a), State: State(r.State), Since: timeOf(r.SinceMS), Until: timeOf(r.UntilMS),
-		Revisions: (*Revisions)(r.Revisions), Imported: r.Imported,
+		Revisions: (*Revisions)(r.Revisions), Flow: journalOf(r.Flow), Imported: r.Imported,
 		Token: r.Token, Attempt: r.Attempt, Marked: r.Marked, Checkpoint: r.LastCheckpoint(),
 		Label: r.Label, Value: r.Value, ReleaseReason: r.ReleaseReason,
 		Outcome: Outcome(r.Outcome), Result: resultOf(r), Digest: r.Digest,
 	}
+}
+
+func journalOf(f *wire.Flow) *Journal {
+	if f == nil {
+		return nil
+	}
+	journal := &Journal{Started: timeOf(f.StartedMS), Blocked: f.Blocked, StepInDoubt: f.StepInDoubt}
+	for _, step := range f.Steps {
+		journal.Steps = append(journal.Steps, JournalStep(step))
+	}
+	return journal
 }
 
 func timeOf(ms int64) time.Time {

@@ -23,6 +23,11 @@ type Doubt struct {
 	Attempt int
 	Since   time.Time // by the cluster's clock
 
+	// StepKey is the key that the work got for its provider: see [Run.StepKey].
+	StepKey string
+	// Step names the step of a flow that is in doubt. It is empty if the doubt is about the whole flow.
+	Step string
+
 	// Revision is that of the attempt, or nil for a plain key.
 	Revision *int64
 	// Checkpoint is the attempt's last checkpoint, or nil. Reconcile does not get it.

@@ -23,6 +23,9 @@ func (r *Run) Attempt() int { return r.grant().Reply.Attempt }
 // PriorMark reports whether an earlier attempt may have had its effect.
 func (r *Run) PriorMark() bool { return r.grant().Reply.PriorMark }
 
+// StepKey returns a UUID to give to a provider as its idempotency key. It is the same for every attempt, and in a [Doubt].
+func (r *Run) StepKey() string { return r.grant().Reply.StepKey }
+
 // Value returns the money at stake as the claim stated it, or "".
 func (r *Run) Value() string { return r.grant().Value }
 

@@ -53,6 +53,7 @@ type Grant struct {
 	Recovered  bool            // the first reply with this grant was lost
 	Checkpoint json.RawMessage // of an earlier attempt, or nil
 	Previous   *int64          // the highest revision that has succeeded, or nil
+	StepKey    string          // see [Run.StepKey]
 }
 
 // Claim claims a key. Unlike with [Execute], the caller must renew and end the claim.
@@ -81,11 +82,19 @@ func (c *Client) Claim(ctx context.Context, a Address, p ClaimParams) (Claimed, 
 	}
 	return Claimed{Grant: &Grant{
 		Token: r.Token, Attempt: r.Attempt, LeaseLeft: wire.Millis(r.LeaseLeftMS),
-		PriorMark: r.PriorMark, Recovered: r.Recovered, Checkpoint: r.LastCheckpoint(), Previous: r.Previous,
+		PriorMark: r.PriorMark, Recovered: r.Recovered, Checkpoint: r.LastCheckpoint(), Previous: r.Previous, StepKey: r.StepKey,
 	}}, nil
 }
 
 func (p ClaimParams) body() (wire.Body, error) {
+	body, err := p.bodyWithoutRequest()
+	if err != nil {
+		return nil, err
+	}
+	return body, setRequest(body, p.Request, p.Fields)
+}
+
+func (p ClaimParams) bodyWithoutRequest() (wire.Body, error) {
 	if err := errors.Join(wire.CheckDuration("Wait", p.Wait), wire.CheckDuration("Lease", p.Lease)); err != nil {
 		return nil, invalid("options", err)
 	}
@@ -94,6 +103,7 @@ func (p ClaimParams) body() (wire.Body, error) {
 		"lease_ms": wire.Optional(p.Lease.Milliseconds()),
 		"label":    wire.Optional(p.Label),
 		"value":    wire.Optional(p.Value),
+		"holder":   wire.Holder(),
 	}
 	if !p.FirstSent.IsZero() {
 		body["first_sent"] = p.FirstSent.UTC().Format(time.RFC3339Nano)
@@ -104,10 +114,7 @@ func (p ClaimParams) body() (wire.Body, error) {
 	if p.FirstSentFromKey {
 		body["first_sent_from"] = "key"
 	}
-	if err := setRevisions(body, p.Revision, p.Expect); err != nil {
-		return nil, err
-	}
-	return body, setRequest(body, p.Request, p.Fields)
+	return body, setRevisions(body, p.Revision, p.Expect)
 }
 
 func setRequest(body wire.Body, request any, fields map[string]string) error {
@@ -207,6 +214,10 @@ type ResolveParams struct {
 	NothingHappened bool
 	Reason          string
 	Replaces        string // the Record.Digest of a wrong outcome that an earlier Resolve stored
+
+	// A verdict on a flow needs one of these.
+	Step      string // the step that it decides; the flow then goes on
+	WholeFlow bool   // Complete ends the flow, and NothingHappened lets it go on
 }
 
 // Resolve decides about a key in doubt.
@@ -219,6 +230,8 @@ func (c *Client) Resolve(ctx context.Context, a Address, token uint64, p Resolve
 		"verdict":  "release",
 		"reason":   wire.Clip(p.Reason, wire.MaxReason),
 		"replaces": wire.Optional(p.Replaces),
+		"step":     wire.Optional(p.Step),
+		"flow":     wire.Optional(p.WholeFlow),
 	}
 	if p.Complete != nil {
 		body["verdict"] = "complete"

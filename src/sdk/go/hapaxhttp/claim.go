@@ -66,6 +66,7 @@ func (e *exchange) claim(ctx context.Context) (grant lease.Grant, mayPass bool, 
 		"route":     e.route,
 		"http":      e.describe(e.r, e.body),
 		"lease_ms":  leaseLength.Milliseconds(),
+		"holder":    wire.Holder(),
 		"value":     wire.Optional(grant.Value),
 		"label":     wire.Optional(wire.Clip(e.ask(e.label), maxLabel)),
 	}

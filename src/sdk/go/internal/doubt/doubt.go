@@ -20,6 +20,7 @@ type Doubt struct {
 	Token                       uint64
 	Attempt                     int
 	Since                       time.Time
+	StepKey, Step               string
 	Revision                    *int64
 	Checkpoint                  json.RawMessage
 	Label, Value, ReleaseReason string
@@ -33,6 +34,7 @@ func Of(a wire.Address, r *wire.Reply) Doubt {
 	}
 	return Doubt{
 		Tenant: a.Tenant, Operation: a.Operation, Key: a.Key, Revision: revision,
+		StepKey: r.StepKey, Step: r.Unfinished.Step,
 		Token: r.Token, Attempt: r.Attempt, Since: time.UnixMilli(r.SinceMS), Checkpoint: r.LastCheckpoint(),
 		Label: r.Label, Value: r.Value, ReleaseReason: r.ReleaseReason,
 	}
@@ -80,7 +82,11 @@ func (r Resolver) Reconcile(ctx context.Context, tenant, operation string) (Coun
 	}
 	seen := map[status]int{}
 	err := r.Client.Records(ctx, tenant, operation, "in_doubt", func(row *wire.Reply) error {
-		seen[r.resolve(ctx, row.Address(), row, row.TimeMS, "reconcile")]++
+		if row.Flow != nil && row.Flow.Form == "steps" { // A verdict on a flow names its step.
+			seen[unknown]++
+		} else {
+			seen[r.resolve(ctx, row.Address(), row, row.TimeMS, "reconcile")]++
+		}
 		return nil
 	})
 	return Counts{

@@ -15,14 +15,14 @@ func (e *Rejection) Error() string { return "the work refused the request" }
 
 // Find returns the E that err is or wraps, or nil. Unlike errors.As, it does not look into a joined error: one step says nothing
 // about the others, and a join does not even show those that succeeded.
-func Find[E *NothingHappened | *Rejection](err error) E {
+func Find[E error](err error) (none E) {
 	for ; err != nil; err = errors.Unwrap(err) {
-		if found, ok := any(err).(E); ok {
+		if found, ok := err.(E); ok {
 			return found
 		}
 		if _, isJoined := partsOf(err); isJoined {
 			break
 		}
 	}
-	return nil
+	return none
 }

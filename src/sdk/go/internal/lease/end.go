@@ -47,7 +47,9 @@ func (l *Lease) fail(ctx context.Context, reason string, timeout time.Duration) 
 	case markSent: // Only the cluster knows whether the mark is set, and it decides when the lease ends.
 		return nil, nil
 	case marked:
-		l.client.Log(l.grant.Address).ErrorContext(ctx, "hapax: the key is left in doubt", "reason", reason)
+		if l.grant.Reply.Flow == nil { // A one-step form runs again.
+			l.client.Log(l.grant.Address).ErrorContext(ctx, "hapax: the key is left in doubt", "reason", reason)
+		}
 	}
 	return l.release(ctx, reason, mark == marked, timeout)
 }
@@ -73,7 +75,7 @@ func (l *Lease) end(send func(context.Context, time.Duration) (*wire.Reply, erro
 	}
 	ctx := context.WithoutCancel(l.work)
 	finish := func(err error) {
-		if err != nil {
+		if err != nil && !wire.IsUnfinished(err) {
 			l.client.Log(l.grant.Address).ErrorContext(ctx, "hapax: the outcome is not recorded", "error", err)
 		}
 		l.untrack()

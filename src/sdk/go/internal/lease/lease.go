@@ -31,6 +31,7 @@ type Grant struct {
 	Timeout  time.Duration // of each call
 	Value    string
 	Revision *int64
+	Nonce    string
 }
 
 type markState int
@@ -196,7 +197,7 @@ func (l *Lease) extend(sent time.Time, reply *wire.Reply) {
 	if limit := sent.Add(left / 10 * 9); limit.After(l.actUntil) {
 		l.actUntil = limit
 	}
-	if reply.Marked {
+	if reply.Marked || reply.Flow != nil { // The grant of a one-step form has begun its step.
 		l.mark = marked
 	}
 }

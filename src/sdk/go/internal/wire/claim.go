@@ -69,6 +69,9 @@ func (c *Client) newClaim(verb string, a Address, body Body, timeout time.Durati
 	}
 }
 
+// Nonce returns the nonce, with which the holder can repeat its claim.
+func (cl *Claim) Nonce() string { return cl.nonce }
+
 // Send claims the key, and waits for another caller until waitUntil. With mark, a grant may be marked, but need not be.
 func (cl *Claim) Send(ctx context.Context, mark bool, waitUntil time.Time) (*Reply, error) {
 	reply, err := cl.send(ctx, mark, waitUntil)

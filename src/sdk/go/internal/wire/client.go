@@ -138,9 +138,18 @@ func (c *Client) Records(ctx context.Context, tenant, operation, state string, v
 	if state != "" {
 		query.Set("state", state)
 	}
+	return c.list(ctx, "/v1/records", query, visit)
+}
+
+// DueFlows is Records for the flows that a worker should claim now.
+func (c *Client) DueFlows(ctx context.Context, tenant, operation string, visit func(*Reply) error) error {
+	return c.list(ctx, "/v1/flows", url.Values{"tenant": {tenant}, "operation": {operation}, "due": {"true"}}, visit)
+}
+
+func (c *Client) list(ctx context.Context, path string, query url.Values, visit func(*Reply) error) error {
 	var incomplete error
 	for {
-		page, err := c.send(ctx, c.lifetime, request{path: "/v1/records?" + query.Encode()}, c.Timeout())
+		page, err := c.send(ctx, c.lifetime, request{path: path + "?" + query.Encode()}, c.Timeout())
 		if err != nil {
 			return err
 		}

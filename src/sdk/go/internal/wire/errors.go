@@ -31,7 +31,7 @@ func (e *Error) Error() string {
 
 // Description returns all that the refusal says to people.
 func (e *Error) Description() string {
-	parts := []string{e.Title, e.Detail, e.Advice, e.remedy()}
+	parts := []string{e.Title, e.Detail, e.Unfinished.Cause, e.Advice, e.remedy()}
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), ": ")
 }
 

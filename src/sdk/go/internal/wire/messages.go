@@ -122,6 +122,14 @@ type Reply struct {
 		ContentType string `json:"content_type"`
 	} `json:"metadata"`
 
+	StepKey    string          `json:"step_key"`
+	LeaseMS    int64           `json:"lease_ms"`
+	Flow       *Flow           `json:"flow"`
+	Unfinished Unfinished      `json:"unfinished"`
+	Action     string          `json:"action"`
+	Reason     string          `json:"reason"`
+	Arguments  json.RawMessage `json:"arguments"`
+
 	State         string `json:"state"`
 	Label         string `json:"label"`
 	Value         string `json:"value"`
@@ -138,9 +146,10 @@ type Reply struct {
 	NextPage     string   `json:"next_page"`
 	FailedShards []int    `json:"failed_shards"`
 
-	Context  string    `json:"context"`
-	HTTP     *Response `json:"http"`
-	Warnings []string  `json:"warnings"`
+	Context     string    `json:"context"`
+	Fingerprint string    `json:"fingerprint"`
+	HTTP        *Response `json:"http"`
+	Warnings    []string  `json:"warnings"`
 
 	leader string // the header Hapax-Leader
 }

@@ -2,8 +2,10 @@ package wire
 
 import (
 	"fmt"
+	"os"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // MaxTenantSegments is the depth of the deepest tenant.
@@ -31,6 +33,12 @@ func CheckOperation(operation string) error {
 	}
 	return nil
 }
+
+// Holder returns the name of this process, as a record shows it to operators.
+var Holder = sync.OnceValue(func() string {
+	host, _ := os.Hostname()
+	return fmt.Sprintf("%s, pid %d", Clip(host, 100), os.Getpid())
+})
 
 var hashedSegment = regexp.MustCompile(`\b[0-9a-f]{64}\b`)
 
