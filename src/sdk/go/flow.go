@@ -117,14 +117,9 @@ func (f *Flow[A, T]) call(
 	ctx context.Context, e execution, given *storedArguments, acquire func() (*lease.Lease, *wire.Reply, error),
 ) (done Executed[T], err error) {
 	if request := lease.RequestOf(ctx); request != nil {
-		request.Note(lease.UnfinishedFlow{Address: e.address, Reply: "in_flight"}) // It stays after a panic.
-		defer func() {
-			if err != errPanicked {
-				request.Note(unfinishedFlow(e.address, err))
-			}
-		}()
+		defer func() { request.Note(unfinishedFlow(e.address, err)) }()
 	}
-	err = errPanicked
+	err = unfinished(errPanicked.Error(), nil) // Each return replaces it.
 
 	held, stored, refusal := acquire()
 	switch {

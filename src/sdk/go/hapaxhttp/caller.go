@@ -25,10 +25,10 @@ var (
 	tokenPiece = regexp.MustCompile(`[A-Za-z0-9._-]+`)
 )
 
-// tenantOf returns the tenant of a request's caller, or else the refusal. The log never has the caller, which may hold secrets.
-func (c *config) tenantOf(r *http.Request) (string, *wire.Response) {
+// tenantOf returns the tenant and the name of a request's caller, or else the refusal. The log never has the name, which may hold secrets.
+func (c *config) tenantOf(r *http.Request) (string, *string, *wire.Response) {
 	if c.oneCaller {
-		return c.tenant, nil
+		return c.tenant, nil, nil
 	}
 
 	caller := c.caller(r)
@@ -36,16 +36,16 @@ func (c *config) tenantOf(r *http.Request) (string, *wire.Response) {
 	case strings.TrimSpace(caller) == "" || printedNil.MatchString(caller):
 		c.client.WarnOnce(c.operation, "a request is refused, since its caller is unknown: put the middleware inside authentication, "+
 			"and exempt public routes")
-		return "", noCaller()
+		return "", nil, noCaller()
 	case isPrinted(caller) || slices.ContainsFunc(tokenPiece.FindAllString(caller, -1), isExpiringJWT):
 		// A retry would come from another tenant, and run again.
 		c.client.WarnOnce(c.operation, "a request is refused, since its caller can change between tries: return the client's id "+
 			"from Caller, not a token that expires, or what fmt prints of an object or a pointer")
-		return "", unstableCaller()
+		return "", nil, unstableCaller()
 	case !wire.IsName(caller, maxCaller):
-		caller = wire.Digest([]byte(caller))
+		return c.tenant + "/" + wire.Digest([]byte(caller)), &caller, nil
 	}
-	return c.tenant + "/" + caller, nil
+	return c.tenant + "/" + caller, &caller, nil
 }
 
 func isPrinted(caller string) bool {

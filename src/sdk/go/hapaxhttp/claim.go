@@ -41,7 +41,7 @@ func (e *exchange) protect() *wire.Response {
 	case reply.Name != "granted":
 		return e.refuse(ctx, wire.NewError(reply.Name, "this is not a reply to a claim"))
 	}
-	held, err := lease.Begin(ctx, e.client, grant, e.route.OnFailure != RetryOnFailure)
+	held, err := lease.Begin(ctx, e.client, grant, e.marks())
 	if e.granted != nil {
 		e.granted.End(ctx)
 		e.granted = nil // It holds a copy of the request.
@@ -70,11 +70,12 @@ func (e *exchange) claim(ctx context.Context) (grant lease.Grant, mayPass bool, 
 		"value":     wire.Optional(grant.Value),
 		"label":     wire.Optional(wire.Clip(e.ask(e.label), maxLabel)),
 	}
+	body.Add(wire.Body{"repeat_within_ms": wire.Optional(e.repeatWithin.Milliseconds())})
 	if e.address.Key != "" {
 		body.SetKey(e.address.Key)
 	}
-	if sent := e.findFirstSent(); !sent.IsZero() {
-		body["first_sent"] = sent.UTC().Format(time.RFC3339Nano)
+	if e.sent = e.findFirstSent(); !e.sent.IsZero() {
+		body["first_sent"] = e.sent.UTC().Format(time.RFC3339Nano)
 	}
 	var inFlight *wire.Reply
 	mayRecover := e.lookup != nil && (e.isOwn || e.route.Webhook != "") // The lookup does not know the work of another method.
@@ -103,6 +104,11 @@ func (e *exchange) claim(ctx context.Context) (grant lease.Grant, mayPass bool, 
 	}
 }
 
+// marks reports whether the claim needs the mark, with which a failure of the handler leaves a doubt.
+func (e *exchange) marks() bool {
+	return e.route.OnFailure != RetryOnFailure && !e.route.OnlyFlows && e.repeatWithin == 0
+}
+
 // claimOnce claims with a new nonce. Unless it waits, it may ask for the mark.
 func (e *exchange) claimOnce(ctx context.Context, body wire.Body, mayPass bool) (reply *wire.Reply, sent time.Time, err error) {
 	if body["wait_ms"] != nil {
@@ -113,7 +119,7 @@ func (e *exchange) claimOnce(ctx context.Context, body wire.Body, mayPass bool) 
 	}
 
 	claim := e.client.NewHTTPClaim(e.address, body, callTimeout)
-	reply, err = claim.Send(ctx, e.route.OnFailure != RetryOnFailure && len(e.body) <= maxMarkingBody, time.Time{})
+	reply, err = claim.Send(ctx, e.marks() && len(e.body) <= maxMarkingBody, time.Time{})
 	if mayPass && wire.IsOutage(err) {
 		claim.RunsUnprotected()
 	}

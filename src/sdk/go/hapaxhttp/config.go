@@ -28,6 +28,7 @@ type route struct {
 	Webhook            Sender          `json:"webhook,omitempty"`
 	Secret             string          `json:"secret,omitempty"`
 	OnFailure          OnFailure       `json:"on_failure,omitempty"`
+	OnlyFlows          bool            `json:"only_flows,omitempty"`
 	AnyPath            bool            `json:"any_path,omitempty"`
 	KeepBody           bool            `json:"keep_body,omitempty"`
 	Only               []string        `json:"only,omitempty"`
@@ -69,6 +70,7 @@ type config struct {
 	value, label    func(*http.Request) string
 	lookup          func(*http.Request, hapax.Doubt) (*Response, error)
 	recoverAfter    time.Duration
+	repeatWithin    time.Duration // 0 for none
 
 	waitTimeout    time.Duration // of a duplicate
 	bufferTimeout  time.Duration // after it, an incomplete response is a stream
@@ -162,6 +164,8 @@ func (c *config) checkScope() {
 
 func (c *config) checkRoute() {
 	r := c.route
+	c.require(!r.OnlyFlows || c.repeatWithin == 0 && c.lookup == nil,
+		"OnlyFlows cannot be combined with RepeatWithin or Recover: give each step its own")
 	c.require(len(r.Only) == 0 || len(r.Ignore) == 0, "Only and Ignore cannot be combined")
 	for _, pointer := range slices.Concat(r.Only, r.Ignore) {
 		c.require(strings.HasPrefix(pointer, "/"), "Only or Ignore: %q is not a JSON pointer such as /amount", pointer)

@@ -89,13 +89,13 @@ func TestCallers(t *testing.T) {
 	} {
 		c := config{tenant: "acme"}
 		caller(&c)
-		got, refusal := c.tenantOf(nil)
+		got, _, refusal := c.tenantOf(nil)
 		testkit.Equal(t, []any{got, refusal == nil}, []any{want, true})
 	}
 	for _, missing := range []Option{constantCaller(0), constantCaller(uuid{}), constantCaller("<nil>")} {
 		c := config{client: (*wire.Client)(testkit.Client(t, hapax.Config{}))}
 		missing(&c)
-		_, refusal := c.tenantOf(nil)
+		_, _, refusal := c.tenantOf(nil)
 		testkit.Equal(t, refusal, noCaller())
 	}
 }

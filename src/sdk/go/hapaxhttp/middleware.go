@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"time"
 
 	"hapax"
 	"hapax/internal/wire"
@@ -119,14 +120,16 @@ func (c *config) log(r *http.Request) *slog.Logger {
 // An exchange is one request to which the middleware applies.
 type exchange struct {
 	*config
-	route   route // the config's, but with an optional key for a method outside of Methods
-	isOwn   bool  // the method is one of Methods, or the route is a webhook that checks signatures
-	next    http.Handler
-	w       http.ResponseWriter
-	r       *http.Request
-	body    []byte
-	address wire.Address // its key is empty until the middleware or a node has found it
-	granted *wire.Claim  // from a grant until its lease has begun
+	route      route // the config's, but with an optional key for a method outside of Methods
+	isOwn      bool  // the method is one of Methods, or the route is a webhook that checks signatures
+	next       http.Handler
+	w          http.ResponseWriter
+	r          *http.Request
+	body       []byte
+	address    wire.Address // its key is empty until the middleware or a node has found it
+	callerName *string      // nil with OneCaller
+	sent       time.Time    // what the function of FirstSent has found
+	granted    *wire.Claim  // from a grant until its lease has begun
 }
 
 // serve runs the handler and returns nil, or returns the refusal or replay to send instead.
@@ -154,11 +157,11 @@ func (e *exchange) serve() *wire.Response {
 		return e.serveWithoutKey()
 	}
 
-	tenant, refusal := e.tenantOf(e.r)
+	tenant, caller, refusal := e.tenantOf(e.r)
 	if refusal != nil {
 		return refusal
 	}
-	e.address.Tenant, e.address.Operation = tenant, e.operation
+	e.address.Tenant, e.address.Operation, e.callerName = tenant, e.operation, caller
 
 	// Nothing is decided about a key before its request is authenticated.
 	if refusal := e.loadVerifiedBody(); refusal != nil {

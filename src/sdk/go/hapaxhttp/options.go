@@ -200,6 +200,20 @@ func Warn(warn bool) Option { return func(c *config) { c.warn = warn } }
 // A match inside a joined error does not count.
 func Retryable(match func(error) bool) Option { return func(c *config) { c.retryable = match } }
 
+// OnlyFlows says that the handler has no effect outside its flows, so that its failure leaves no doubt. A flow can then take the
+// request's key, with [hapax.Flow.ExecuteInRequest]. While a flow that has the request's context is unfinished, the client gets 409
+// with Retry-After, whatever the handler answers.
+func OnlyFlows() Option { return func(c *config) { c.route.OnlyFlows = true } }
+
+// RepeatWithin says that the handler's effect is one call with [hapax.Run.StepKey]. After an unknown outcome, a retry runs the
+// handler again, as with [hapax.RepeatWithin].
+func RepeatWithin(window time.Duration) Option {
+	return func(c *config) {
+		c.require(window >= time.Millisecond, "RepeatWithin is %v, but must be at least 1ms", window)
+		c.repeatWithin = window
+	}
+}
+
 // Value states the money at stake in a request, such as "12.34EUR", or "". The function may read the body.
 func Value(of func(*http.Request) string) Option { return func(c *config) { c.value = of } }
 

@@ -37,6 +37,7 @@ type recorder struct {
 	config  *config
 	route   route
 	held    *lease.Lease
+	flows   *lease.Request // nil without OnlyFlows
 	w       http.ResponseWriter
 	request *http.Request
 	outer   http.Header // what outer middleware has set
@@ -225,17 +226,39 @@ func (rec *recorder) begin(status int) {
 
 // sendWhole ends the claim, and then sends the buffered response.
 func (rec *recorder) sendWhole() {
+	if rec.refuseUnfinished() {
+		return
+	}
 	rec.noteSending()
 	if instead := rec.endClaim(true); instead != nil {
 		rec.phase = closed
 		respond(rec.w, rec.config.formatted(rec.request, instead))
 		return
 	}
-	rec.send()
+	rec.sendBuffered()
 }
 
-// send sends what is buffered. Later writes go to the client.
+// refuseUnfinished answers in the handler's place if one of its flows has not ended, and reports whether it did.
+func (rec *recorder) refuseUnfinished() bool {
+	flow, found := rec.flows.Unfinished()
+	if found {
+		rec.endClaim(false)
+		rec.phase = closed
+		rec.config.client.Log(flow.Address).WarnContext(rec.held.Context(), "hapax: the flow of a request has not ended", "error", flow.Cause)
+		respond(rec.w, rec.config.formatted(rec.request, unfinished(flow)))
+	}
+	return found
+}
+
+// send begins a stream.
 func (rec *recorder) send() {
+	if !rec.refuseUnfinished() {
+		rec.sendBuffered()
+	}
+}
+
+// sendBuffered sends what is buffered. Later writes go to the client.
+func (rec *recorder) sendBuffered() {
 	rec.noteSending()
 	rec.phase = sending
 	header := rec.w.Header()

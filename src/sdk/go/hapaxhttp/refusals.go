@@ -3,8 +3,12 @@ package hapaxhttp
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
+	"strconv"
+	"time"
 
+	"hapax/internal/lease"
 	"hapax/internal/wire"
 )
 
@@ -55,6 +59,23 @@ func notClaimed(reply string) *wire.Response {
 	if reply == "unavailable" {
 		refusal.Headers = append(refusal.Headers, [2]string{"retry-after", "1"})
 	}
+	return refusal
+}
+
+// unfinished has no cause, which is for the service and not for its clients.
+func unfinished(flow lease.UnfinishedFlow) *wire.Response {
+	switch flow.Reply {
+	case "mismatch":
+		return problem(http.StatusUnprocessableEntity, "mismatch", "this key was used for a different request", "", "")
+	case "in_doubt":
+		flow.RetryAfter = time.Minute // An operator takes longer than a worker.
+	case "in_flight":
+	default:
+		return notClaimed("unavailable")
+	}
+	refusal := problem(http.StatusConflict, flow.Reply, "the request has begun, and has not ended yet", "", "")
+	seconds := max(math.Ceil(flow.RetryAfter.Seconds()), 1)
+	refusal.Headers = append(refusal.Headers, [2]string{"retry-after", strconv.Itoa(int(seconds))})
 	return refusal
 }
 

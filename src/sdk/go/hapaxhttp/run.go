@@ -18,6 +18,10 @@ func (e *exchange) run(held *lease.Lease) {
 		config: e.config, route: e.route, held: held, w: e.w, request: e.r,
 		outer: e.w.Header().Clone(), header: e.w.Header().Clone(), called: time.Now(),
 	}
+	if e.route.OnlyFlows {
+		rec.flows = &lease.Request{Grant: held.Grant(), Caller: e.callerName, FirstSent: e.sent}
+		ctx = lease.WithRequest(ctx, rec.flows)
+	}
 	rec.unrouted = isUnrouted(e.next, e.r)
 	defer rec.close()
 	r := withBody(context.WithValue(ctx, recorderKey{}, rec), e.r, e.body)

@@ -86,7 +86,11 @@ func (rec *recorder) endClaim(complete bool) *wire.Response {
 	own := rec.response
 	own.Header = ownHeaders(own.Header, rec.outer)
 	begun := rec.held.HasBegun()
+	_, isUnfinished := rec.flows.Unfinished()
 	switch {
+	case isUnfinished:
+		rec.held.Release("one of its flows has not ended")
+		return nil
 	case rec.crash != "":
 		rec.held.Fail(rec.crash)
 		return nil
