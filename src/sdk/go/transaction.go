@@ -70,11 +70,14 @@ func ExecuteTransaction[Tx, T any](
 	defer cancel()
 	run := (*Run)(held)
 	withRun := func(ctx context.Context, tx Tx) (T, error) { return work(ctx, run, tx) }
-	end, cause := e.newTransaction(held, run.StepKey(), o, db, withRun).Run(workCtx)
+	transaction := e.newTransaction(held, run.StepKey(), o, db, withRun)
+	end, cause := transaction.Run(workCtx)
 	if end == nil || end.NothingHappened != "" {
 		return Executed[T]{}, releaseTransaction(held, end, cause)
 	}
-	return e.completeTransaction[T](held, end, cause)
+	done, err := e.completeTransaction[T](held, end, cause)
+	done.Replayed = done.Replayed && !transaction.HasWorked()
+	return done, err
 }
 
 // Prune deletes the rows of transactions that no attempt can need any more, and returns their number. Call it daily.
@@ -139,7 +142,6 @@ func (e execution) completeTransaction[T any](held *lease.Lease, end *wire.End, 
 
 	c := completion{outcome: Outcome(end.Outcome), result: resultOf(stored)}
 	done, refusal := replay[T](stored)
-	done.Replayed = false
 	switch {
 	case err != nil:
 		return done, e.unrecorded(c, err)

@@ -61,7 +61,8 @@ func (s *shop) check(hapaxtest.Crash) error {
 	rows := s.column("SELECT COUNT(*) FROM ledger")
 	if state := s.record(s.key()).State; state != hapax.StateCompleted || rows != s.key() ||
 		len(s.charges) != s.orders || refundCalls != s.orders || s.mails != s.orders {
-		return fmt.Errorf("order %d is %s: %s rows, %d charges, %d refunds, %d mails", s.orders, state, rows, len(s.charges), refundCalls, s.mails)
+		return fmt.Errorf("order %d is %s: %s rows, %d charges, %d refunds, %d mails",
+			s.orders, state, rows, len(s.charges), refundCalls, s.mails)
 	}
 	return nil
 }

@@ -46,6 +46,11 @@ func TestTheRowAloneKeepsATransactionFromRunningTwice(t *testing.T) {
 			succeedsWith(t, "é😀")(run(key, book("again")))
 			l.forget(key)
 		}
+		for _, wasInRow := range []bool{false, true} {
+			done, err := l.inOneStep("told", func(tx) (string, error) { return "", nil })
+			testkit.Equal(t, []any{done.Replayed, err}, []any{wasInRow, nil})
+			l.forget("told")
+		}
 		_, err := l.execute("one", order{"another"}, book("another"))
 		testkit.Is(t, err, hapax.ErrMismatch)
 		_, err = l.flowOf(book("another")).Execute(t.Context(), "flow", order{"another"})

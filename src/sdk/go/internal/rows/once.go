@@ -81,6 +81,9 @@ func (t *Transaction) Run(ctx context.Context) (end *wire.End, err error) {
 	return wire.NothingHappened("the transaction met other ones too often"), err
 }
 
+// HasWorked reports whether this attempt has called the work.
+func (t *Transaction) HasWorked() bool { return t.hasWorked }
+
 // try runs one transaction. There are no savepoints: after a duplicate or a refusal, another one reads or inserts the row.
 func (t *Transaction) try(ctx context.Context) (end *wire.End, isFinal bool, err error) {
 	db := t.Database
