@@ -1,7 +1,7 @@
 // Package hapax runs work once per key, across processes and machines, and returns the first result to every retry.
 //
-// Most programs need only [New] and [Execute]. Package [hapax/hapaxhttp] protects HTTP handlers, and package [hapax/hapaxtest]
-// starts a node for tests.
+// Most programs need only [New] and [Execute]. [NewFlow] is for work with several effects. Package [hapax/hapaxhttp] protects HTTP
+// handlers, and package [hapax/hapaxtest] starts a node for tests.
 package hapax
 
 import (

@@ -2,11 +2,14 @@ package hapax_test
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"log"
+	"sync"
 	"time"
 
 	"hapax"
+	"hapax/hapaxsql"
 )
 
 // What the examples take from an application.
@@ -88,4 +91,65 @@ func ExampleRecover() {
 func ExampleReconcile() {
 	counts, err := hapax.Reconcile(ctx, client, "payments.charge", 15*time.Minute, askBank)
 	log.Printf("%+v %v", counts, err)
+}
+
+// What the examples of flows take from an application.
+var (
+	db  *sql.DB
+	psp interface {
+		Charge(ctx context.Context, order Order, idempotencyKey string) (Receipt, error)
+	}
+	isDeclined func(error) bool
+	insert     func(context.Context, *sql.Tx, Order, Receipt) (int64, error)
+	mail       func(context.Context, Order) error
+
+	newOrder Order
+	books    *hapax.Database[*sql.Tx]
+	payments *hapax.Flow[Order, Receipt]
+)
+
+type Order struct {
+	ID     string
+	Amount int
+}
+
+func ExampleNewFlow() {
+	books := hapaxsql.Postgres(db, nil)
+	payments := hapax.NewFlow(client, "payments.charge", func(ctx context.Context, run *hapax.FlowRun, order Order) (Receipt, error) {
+		paid, err := run.Step(ctx, "psp", func(ctx context.Context, key string) (Receipt, error) {
+			return psp.Charge(ctx, order, key)
+		}, hapax.RepeatWithin(23*time.Hour), hapax.Rejected(isDeclined))
+		if err != nil {
+			return paid, err
+		}
+		_, err = run.Transaction(ctx, "book", books, func(ctx context.Context, tx *sql.Tx) (int64, error) {
+			return insert(ctx, tx, order, paid)
+		})
+		if err != nil {
+			return paid, err
+		}
+		_, err = run.Step(ctx, "mail", func(ctx context.Context, _ string) (struct{}, error) { return struct{}{}, mail(ctx, order) })
+		return paid, err
+	})
+
+	done, err := payments.Execute(ctx, newOrder.ID, newOrder)
+	log.Print(done.Value, err)
+}
+
+func ExampleWorker() {
+	var workers sync.WaitGroup
+	defer workers.Wait() // Once ctx is done, it lets running steps end.
+	workers.Go(func() {
+		if err := (hapax.Worker{Flows: []hapax.AnyFlow{payments}}).Run(ctx); err != nil {
+			log.Fatal(err)
+		}
+	})
+}
+
+func ExampleExecuteTransaction() {
+	book := func(ctx context.Context, _ *hapax.Run, tx *sql.Tx) (int64, error) {
+		return insert(ctx, tx, newOrder, Receipt{})
+	}
+	done, err := hapax.ExecuteTransaction(ctx, client, "ledger.book", newOrder.ID, newOrder, books, book)
+	log.Print(done.Value, err)
 }

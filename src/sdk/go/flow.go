@@ -101,7 +101,7 @@ func (f *Flow[A, T]) newExecution(key string, opts []Option) (execution, error) 
 	case err != nil:
 		return execution{}, err
 	case o.manualMark || o.retryable != nil || o.lookupType != nil || o.repeatWithin != nil || o.claim.ExactRequest:
-		return execution{}, invalid("a flow takes no ManualMark or ExactRequest, and its steps take Retryable, Lookup and RepeatWithin", nil)
+		return execution{}, invalid("a flow takes no ManualMark or ExactRequest; its steps take Retryable, Lookup and RepeatWithin", nil)
 	case !maps.Equal(o.claim.Fields, own.claim.Fields):
 		return execution{}, invalid("a worker needs Fields too: give it to NewFlow", nil)
 	}

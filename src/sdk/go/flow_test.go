@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"runtime"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"hapax"
 	"hapax/internal/testkit"
+	"hapax/internal/wire"
 )
 
 type purchase struct {
@@ -209,23 +211,28 @@ func TestTheCallersCancellationDoesNotInterruptAFlow(t *testing.T) {
 
 func TestAStepThatDoesNotRunLeavesNoDoubt(t *testing.T) {
 	t.Parallel()
-	for _, trouble := range []string{"cancelled before", "cancelled during its begin", "its begin is not answered"} {
+	for _, trouble := range []string{"cancelled before", "cancelled during its begin", "no answer", "no answer within the lease"} {
 		t.Run(trouble, func(t *testing.T) {
 			t.Parallel()
 			stepCtx, cancel := context.WithCancel(t.Context())
 			defer cancel()
+			direct := testkit.Client(t, hapax.Config{})
 			var isOver atomic.Bool
 			relay := testkit.NewRelay(t, func(call *testkit.Call) *testkit.Answer {
 				answer := call.Forward()
 				if begin, _ := call.Body["begin"].(map[string]any); begin["name"] == "second" && !isOver.Load() {
-					if trouble == "its begin is not answered" {
-						return nil
+					if trouble == "no answer within the lease" {
+						record := payRecord(t, direct)
+						testkit.Equal(t, direct.Release(t.Context(), record.Address, record.Token, hapax.ReleaseParams{}), nil)
+					}
+					if strings.HasPrefix(trouble, "no answer") { // It ends the call at once, as a timeout does later.
+						return testkit.Problem(http.StatusServiceUnavailable, "unavailable", true).With("field", "gap")
 					}
 					cancel()
 				}
 				return answer
 			})
-			client := testkit.Client(t, hapax.Config{Nodes: []string{relay.URL}})
+			client := testkit.Client(t, hapax.Config{Nodes: []string{relay.URL}, Tenant: (*wire.Client)(direct).Tenant()})
 			var calls atomic.Int32
 			function := func(ctx context.Context, run *hapax.FlowRun, _ purchase) (int, error) {
 				run.Step(ctx, "first", counting(&calls))
@@ -240,7 +247,7 @@ func TestAStepThatDoesNotRunLeavesNoDoubt(t *testing.T) {
 				return int(calls.Load()), nil
 			}
 
-			_, err := pay(t, client, function, hapax.Lease(2*time.Second))
+			_, err := pay(t, client, function, hapax.Lease(time.Minute))
 			testkit.Is(t, err, hapax.ErrInFlight)
 			testkit.Equal(t, calls.Load(), 1)
 			value, err := pay(t, client, function)
@@ -255,7 +262,8 @@ func TestTheRefusalOfAnotherCallIsNotThatOfAStep(t *testing.T) {
 	client := testkit.Client(t, hapax.Config{})
 	_, err := pay(t, client, func(ctx context.Context, run *hapax.FlowRun, _ purchase) (int, error) {
 		_, err := run.Step(ctx, "first", func(ctx context.Context, key string) (int, error) {
-			_, err := hapax.Execute(ctx, client, "inner", key, 1, func(context.Context, *hapax.Run) (int, error) { return 0, hapax.Reject(1) })
+			refuse := func(context.Context, *hapax.Run) (int, error) { return 0, hapax.Reject(1) }
+			_, err := hapax.Execute(ctx, client, "inner", key, 1, refuse)
 			return 0, err
 		})
 		testkit.Equal(t, errors.Is(err, hapax.ErrRejected), false)
@@ -296,15 +304,15 @@ func TestAFlowIsRefusedBeforeItsClaim(t *testing.T) {
 		Secret string `json:"-"`
 	}
 	for want, err := range map[string]error{
-		"no JSON object":         refusalOfFlow(t, client, "an id"),
-		"over 128 KiB":           refusalOfFlow(t, client, purchase{Note: strings.Repeat("a", 128<<10)}),
-		"JSON loses a field":     refusalOfFlow(t, client, hidden{1, "s"}),
-		"type in an interface":   refusalOfFlow(t, client, struct{ Order any }{purchase{}}),
-		"its steps take":         refusalOfFlow(t, client, purchase{}, hapax.RepeatWithin(time.Hour)),
-		"give it to NewFlow":     refusalOfFlow(t, client, purchase{}, hapax.Fields(map[string]string{"amount": "/amount"})),
-		"a worker needs Flows":   hapax.Worker{}.Run(t.Context()),
-		"its function is nil":    hapax.Worker{Flows: []hapax.AnyFlow{hapax.NewFlow(client, "pay", payFunction(nil))}}.Run(t.Context()),
-		"cannot tell them apart": hapax.Worker{Flows: []hapax.AnyFlow{idleFlow[purchase](client), idleFlow[hidden](client)}}.Run(t.Context()),
+		"no JSON object":       refusalOfFlow(t, client, "an id"),
+		"over 128 KiB":         refusalOfFlow(t, client, purchase{Note: strings.Repeat("a", 128<<10)}),
+		"JSON loses a field":   refusalOfFlow(t, client, hidden{1, "s"}),
+		"type in an interface": refusalOfFlow(t, client, struct{ Order any }{purchase{}}),
+		"its steps take":       refusalOfFlow(t, client, purchase{}, hapax.RepeatWithin(time.Hour)),
+		"give it to NewFlow":   refusalOfFlow(t, client, purchase{}, hapax.Fields(map[string]string{"amount": "/amount"})),
+		"a worker needs Flows": hapax.Worker{}.Run(t.Context()),
+		"its function is nil":  hapax.Worker{Flows: []hapax.AnyFlow{hapax.NewFlow(client, "pay", payFunction(nil))}}.Run(t.Context()),
+		"tell them apart":      hapax.Worker{Flows: []hapax.AnyFlow{idleFlow[purchase](client), idleFlow[hidden](client)}}.Run(t.Context()),
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

@@ -76,7 +76,8 @@ func TestArgumentsThatComeBackAsAnotherRequestBlockTheFlow(t *testing.T) {
 			client := testkit.Client(t, hapax.Config{})
 			leaveUnfinished(t, client, "k")
 			testkit.Serve(t, flow(client))
-			record := testkit.Await(t, client, payAddress, func(r hapax.Record) bool { return r.Flow.Blocked && r.State == hapax.StateOpen })
+			standsStill := func(r hapax.Record) bool { return r.Flow.Blocked && r.State == hapax.StateOpen }
+			record := testkit.Await(t, client, payAddress, standsStill)
 			testkit.Equal(t, record.ReleaseReason, want)
 		})
 	}
@@ -109,5 +110,6 @@ func TestAStoppingWorkerLetsItsStepEndAndBeginsNoOther(t *testing.T) {
 		return run.Step(ctx, "third", failing)
 	})
 	testkit.Is(t, hapax.Worker{Flows: []hapax.AnyFlow{flow}}.Run(serving), nil)
-	testkit.Equal(t, []any{payRecord(t, client).State, stepsOf(t, client)}, []any{hapax.StateOpen, []string{"first success", "second success"}})
+	testkit.Equal(t, payRecord(t, client).State, hapax.StateOpen)
+	testkit.Equal(t, stepsOf(t, client), []string{"first success", "second success"})
 }

@@ -69,13 +69,15 @@ func TestAClientGets409UntilAWorkerHasFinishedTheFlow(t *testing.T) {
 			}, hapaxhttp.OnlyFlows())
 
 			first := post("a")
-			testkit.Equal(t, []any{first.Code, first.Header().Get("Retry-After"), strings.Contains(first.Body.String(), "sorry")}, []any{409, "1", false})
+			testkit.Equal(t, []any{first.Code, first.Header().Get("Retry-After")}, []any{409, "1"})
+			testkit.Equal(t, strings.Contains(first.Body.String(), "sorry"), false)
 			if answer != nil {
 				testkit.Equal(t, post("b").Code, http.StatusUnprocessableEntity)
 			}
 			testkit.Serve(t, flow)
 			testkit.Await(t, client, hapax.Address{Tenant: tenant + "/m-1", Operation: "pay", Key: "k"}, testkit.IsCompleted)
-			testkit.Equal(t, []any{post("a").Body.String(), post("a").Body.String(), effects.Load()}, []any{"m-1 paid 1", "m-1 paid 1", int32(1)})
+			testkit.Equal(t, []any{post("a").Body.String(), post("a").Body.String()}, []any{"m-1 paid 1", "m-1 paid 1"})
+			testkit.Equal(t, effects.Load(), 1)
 		})
 	}
 }
@@ -86,7 +88,8 @@ func TestAFlowInDoubtWithItsOwnKeyGivesALongerRetryAfter(t *testing.T) {
 	flow := hapax.NewFlow(client, "pay", func(ctx context.Context, run *hapax.FlowRun, _ payment) (int, error) {
 		return run.Step(ctx, "mail", func(context.Context, string) (int, error) { return 0, errBank })
 	})
-	post := routeTo(client, func(_ http.ResponseWriter, r *http.Request) { flow.Execute(r.Context(), "own", payment{1}) }, hapaxhttp.OnlyFlows())
+	handler := func(_ http.ResponseWriter, r *http.Request) { flow.Execute(r.Context(), "own", payment{1}) }
+	post := routeTo(client, handler, hapaxhttp.OnlyFlows())
 	for range 2 {
 		w := post("a")
 		testkit.Equal(t, []any{w.Code, w.Header().Get("Retry-After"), strings.Contains(w.Body.String(), "bank")}, []any{409, "60", false})
@@ -113,7 +116,8 @@ func TestAFailureOutsideTheFlowLeavesNoDoubt(t *testing.T) {
 		}
 	}, hapaxhttp.OnlyFlows())
 	testkit.Equal[any](t, testkit.Escape(func() { post("a") }), "bug")
-	testkit.Equal(t, []int{post("a").Code, post("a").Code, post("a").Code, post("a").Code, requests, effects}, []int{500, 502, 200, 200, 4, 1})
+	testkit.Equal(t, []int{post("a").Code, post("a").Code, post("a").Code, post("a").Code}, []int{500, 502, 200, 200})
+	testkit.Equal(t, []int{requests, effects}, []int{4, 1})
 }
 
 func TestAFlowTakesTheKeyOfARequestOnlyOnceAndOnlyWithTheOption(t *testing.T) {
@@ -127,7 +131,8 @@ func TestAFlowTakesTheKeyOfARequestOnlyOnceAndOnlyWithTheOption(t *testing.T) {
 		}
 	}
 	testkit.Equal(t, strings.Count(routeTo(client, twice, hapaxhttp.Operation("other"))("a").Body.String(), "a route with OnlyFlows"), 2)
-	testkit.Equal(t, strings.HasPrefix(routeTo(client, twice, hapaxhttp.OnlyFlows())("a").Body.String(), "<nil>\nhapax: invalid: a second"), true)
+	errs := routeTo(client, twice, hapaxhttp.OnlyFlows())("a").Body.String()
+	testkit.Equal(t, strings.HasPrefix(errs, "<nil>\nhapax: invalid: a second"), true)
 
 	for _, opts := range [][]hapaxhttp.Option{{hapaxhttp.OnlyFlows(), hapaxhttp.RepeatWithin(time.Hour)}, {hapaxhttp.RepeatWithin(0)}} {
 		_, err := hapaxhttp.New(client, append(opts, hapaxhttp.OneCaller())...)

@@ -244,7 +244,8 @@ func (rec *recorder) refuseUnfinished() bool {
 	if found {
 		rec.endClaim(false)
 		rec.phase = closed
-		rec.config.client.Log(flow.Address).WarnContext(rec.held.Context(), "hapax: the flow of a request has not ended", "error", flow.Cause)
+		log := rec.config.client.Log(flow.Address)
+		log.WarnContext(rec.held.Context(), "hapax: the flow of a request has not ended", "error", flow.Cause)
 		respond(rec.w, rec.config.formatted(rec.request, unfinished(flow)))
 	}
 	return found

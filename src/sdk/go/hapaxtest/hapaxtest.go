@@ -1,4 +1,5 @@
-// Package hapaxtest starts a private node for tests, and lets flows crash. It runs the program that HAPAX_PROGRAM names, or hapax from PATH.
+// Package hapaxtest starts a private node for tests, and lets flows crash.
+// It runs the program that HAPAX_PROGRAM names, or hapax from PATH.
 package hapaxtest
 
 import (
