@@ -58,5 +58,6 @@ class Arguments:
     def _value(self, stored: dict[str, Any], name: str) -> Any:
         tag, parameter = stored.get("python", {}).get(name), self._signature.parameters.get(name)
         is_one = parameter is not None and parameter.kind not in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD)
-        hint = parameter_hints(self._function).get(name, Any) if is_one and tag else Any
+        is_plain = not tag and "python" in stored  # Other languages store no tags.
+        hint = parameter_hints(self._function).get(name, Any) if is_one and not is_plain else Any
         return rebuild(stored["values"][name], tag, class_named(tag, self._function) if hint is Any else hint)

@@ -14,19 +14,24 @@ from .rows import SQL
 
 def prune(call: Callable[..., Answer], database: Database, wait: Wait) -> int:
     """Returns how many rows it has deleted. `call` is `Client.call`."""
-    deleted, now_ms = 0, int(time.time() * 1000)
+    deleted, began_ms = 0, _now_ms()
     while True:
         with database.transaction(wait) as transaction:
-            rows, _ = transaction.execute(SQL["due"], (now_ms,))
+            rows, _ = transaction.execute(SQL["due"], (began_ms,))
         if not rows:
             return deleted
 
-        kept = [(flow if _is_unfinished(call, json.loads(flow)) else None, now_ms + keep_ms, key)
+        # The time is read after the record: the flow may have ended just now.
+        kept = [(flow if _is_unfinished(call, json.loads(flow)) else None, _now_ms() + keep_ms, key)
                 for key, flow, keep_ms in rows if flow]
         with database.transaction(wait) as transaction:
             deleted += sum(transaction.execute(SQL["delete"], (key,))[1] for key, flow, _ in rows if not flow)
             for values in kept:
                 transaction.execute(SQL["postpone"], values)
+
+
+def _now_ms() -> int:
+    return int(time.time() * 1000)
 
 
 def _is_unfinished(call: Callable[..., Answer], flow: dict[str, Any]) -> bool:

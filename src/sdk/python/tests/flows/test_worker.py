@@ -102,3 +102,18 @@ def test_a_stop_lets_the_running_step_end_and_begins_no_other(client):
 def test_a_worker_takes_only_flows():
     with pytest.raises(ValueError, match="is no flow"):
         hapax.Worker([hapax.idempotent("pay", key=str)(lambda key: 1)])
+
+
+def test_the_arguments_of_a_flow_that_another_language_began_follow_their_annotations(client):
+    @hapax.flow("pay", key=lambda order: order.id, request=lambda order: order.id)
+    def flow(order: Order, run):
+        return run.step("first", lambda _: type(order.amount).__name__)
+
+    values = {"order": {"id": "k", "amount": "1.10"}}
+    token = client.call("claim", "pay", "k", request="k", flow=True)["token"]
+    client.call("step", "pay", "k", token=token, position=0, begin={"name": "first", "arguments": {"values": values}})
+    with pytest.raises(hapax.InFlight):
+        client.call("step", "pay", "k", token=token, position=1, ended={"nothing_happened": "down"}, release={})
+    with hapax.Worker([flow]):
+        until("a worker's attempt to end", lambda: (row := record(client, "k"))["attempt"] > 1 and row["state"] != "claimed")
+    assert record(client, "k")["state"] == "completed" and flow(Order("k", Decimal("1.10"))) == "Decimal"
