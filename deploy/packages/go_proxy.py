@@ -8,7 +8,7 @@ import sys
 import zipfile
 from pathlib import Path
 
-NESTED = "hapaxgin"
+NESTED = ("hapaxgin", "hapaxpgx")
 
 
 def module_path(address: str) -> str:
@@ -53,7 +53,7 @@ def main() -> None:
 
     sources = Path(sys.argv[3])
     licences = {it.name: it for it in sources.glob("LICENSE-*")}
-    for module, directory in ((root, sources), (f"{root}/{NESTED}", sources / NESTED)):
+    for module, directory in ((root, sources), *((f"{root}/{it}", sources / it) for it in NESTED)):
         files = {name: renamed(file, root) for name, file in (files_of(directory) | licences).items()}
         write(Path(sys.argv[4]), module, f"v{sys.argv[2]}", files)
 
