@@ -23,6 +23,11 @@
     <tomcat.version>11.0.30</tomcat.version>
     <spring.version>7.1.1</spring.version>
     <feign.version>13.20</feign.version>
+    <postgresql.version>42.7.15</postgresql.version>
+    <mariadb.version>4.0.0</mariadb.version>
+    <sqlite.version>3.54.1.0</sqlite.version>
+    <!-- These tests need database servers: `tasks WORK test-flows` runs them. -->
+    <excludedGroups>servers</excludedGroups>
     <cargo.target>${project.basedir}/../../../target</cargo.target>
   </properties>
 
@@ -83,10 +88,29 @@
       <version>${feign.version}</version>
       <scope>test</scope>
     </dependency>
+    <dependency>
+      <groupId>org.postgresql</groupId>
+      <artifactId>postgresql</artifactId>
+      <version>${postgresql.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.mariadb.jdbc</groupId>
+      <artifactId>mariadb-java-client</artifactId>
+      <version>${mariadb.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.xerial</groupId>
+      <artifactId>sqlite-jdbc</artifactId>
+      <version>${sqlite.version}</version>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <build>
     <resources>
+      <resource><directory>src/main/resources</directory></resource>
       <resource>
         <directory>../../..</directory>
         <includes><include>LICENSE-*</include></includes>
@@ -130,7 +154,8 @@
         <artifactId>maven-surefire-plugin</artifactId>
         <version>3.7.0</version>
         <configuration>
-          <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC "-Djava.io.tmpdir=${project.build.directory}"</argLine>
+          <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC --enable-native-access=ALL-UNNAMED
+            "-Djava.io.tmpdir=${project.build.directory}"</argLine>
           <systemPropertyVariables><catalina.home>${project.build.directory}</catalina.home></systemPropertyVariables>
           <failIfNoTests>true</failIfNoTests>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>

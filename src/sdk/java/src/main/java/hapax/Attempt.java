@@ -37,6 +37,11 @@ final class Attempt<T> {
     record Options(Type type, long waitMs, boolean marks, Long retentionMs, Predicate<Exception> rejected,
             Predicate<Exception> retryable, Resolver resolver, Supervisor supervisor) {}
 
+    /** Runs work under a grant, and ends its claim. */
+    interface Holding<T, E extends Exception> {
+        Executed<T> run(Lease lease) throws E;
+    }
+
     private final Core core;
     private final Address address;
     private final Map<String, Object> claim;
@@ -44,6 +49,7 @@ final class Attempt<T> {
     private final Attempt<?> enclosing = WORKING.get();
     private Supervisor supervisor;
     private boolean isTakenOver;
+    private String nonce;
 
     Attempt(Core core, Address address, Map<String, Object> claim, Options options) {
         this.core = core;
@@ -52,16 +58,38 @@ final class Attempt<T> {
         this.options = options;
     }
 
+    Options options() {
+        return options;
+    }
+
+    Map<String, Object> claim() {
+        return claim;
+    }
+
+    Address address() {
+        return address;
+    }
+
+    /** That of the claim which was granted. */
+    String nonce() {
+        return nonce;
+    }
+
     <E extends Exception> Executed<T> execute(Work<? extends T, E> work) throws E {
+        return hold(lease -> run(lease, work));
+    }
+
+    /** Replays the key, or claims it for {@code holding}. */
+    <E extends Exception> Executed<T> hold(Holding<T, E> holding) throws E {
         core.marks().exitHook().enter(this, address, enclosing != null);
         try {
-            return claimAndRun(work);
+            return claimAndRun(holding);
         } finally {
             core.marks().exitHook().remove(this);
         }
     }
 
-    private <E extends Exception> Executed<T> claimAndRun(Work<? extends T, E> work) throws E {
+    private <E extends Exception> Executed<T> claimAndRun(Holding<T, E> holding) throws E {
         boolean isNested = enclosing != null && enclosing.holds(address);
         Optional<JoinedWork.Pending> pending = Transactions.pending(address);
         long until = Clock.now() + (isNested || pending.isPresent() ? 0 : options.waitMs);
@@ -73,9 +101,10 @@ final class Attempt<T> {
             try (var calls = new Claim(core, address, claim)) {
                 reply = calls.send(options.marks, until);
                 lease = reply.is("granted") ? begin(reply, calls.sentAt()) : null;
+                nonce = calls.nonce();
             }
             if (lease != null) {
-                return run(lease, work);
+                return runNested(lease, holding);
             } else if (reply.is("replayed")) {
                 return replay(reply);
             } else if (reply.is("granted")) {
@@ -144,37 +173,42 @@ final class Attempt<T> {
         }
     }
 
-    private static Reply spent(String detail) {
+    static Reply spent(String detail) {
         return new Reply(Map.of("reply", "spent", "outcome", "success", "detail", detail));
     }
 
-    private <E extends Exception> Executed<T> run(Lease lease, Work<? extends T, E> work) throws E {
+    /** Calls of {@code execute} from within count as nested. */
+    private <E extends Exception> Executed<T> runNested(Lease lease, Holding<T, E> holding) throws E {
         Attempt<?> outer = WORKING.get();
         try {
             WORKING.set(this);
-            JoinedWork joined = options.supervisor == null ? new JoinedWork(address) : null;
-            supervisor = joined == null ? options.supervisor : joined;
-            T value;
-            try (joined) {
-                value = finished(work.run(lease));
-            } catch (Throwable thrown) {
-                endFailed(lease, thrown);
-                WorkFailures.add(Failures.unwrap(thrown));
-                throw thrown;
-            }
-            Result result = encode(lease, "success", value, options.type);
-            if (joined != null && result.bytes() != null) {
-                joined.returned(new Stored(result.bytes(), result.isJson(), core.codec()));
-            }
-            Reply reply = offer(lease, End.SUCCESS, null, () -> lease.end("complete", result))
-                    ? Replies.local("granted", "the outcome waits for a transaction") : complete(lease, result, value, null);
-            return new Executed<>(readBack(result, value), false, reply);
+            return holding.run(lease);
         } finally {
             WORKING.set(outer);
             if (!isTakenOver) {
                 lease.stop();
             }
         }
+    }
+
+    private <E extends Exception> Executed<T> run(Lease lease, Work<? extends T, E> work) throws E {
+        JoinedWork joined = options.supervisor == null ? new JoinedWork(address) : null;
+        supervisor = joined == null ? options.supervisor : joined;
+        T value;
+        try (joined) {
+            value = finished(work.run(lease));
+        } catch (Throwable thrown) {
+            endFailed(lease, thrown);
+            WorkFailures.add(Failures.unwrap(thrown));
+            throw thrown;
+        }
+        Result result = encode(lease, "success", value, options.type);
+        if (joined != null && result.bytes() != null) {
+            joined.returned(new Stored(result.bytes(), result.isJson(), core.codec()));
+        }
+        Reply reply = offer(lease, End.SUCCESS, null, () -> lease.end("complete", result))
+                ? Replies.local("granted", "the outcome waits for a transaction") : complete(lease, result, value, null);
+        return new Executed<>(readBack(result, value), false, reply);
     }
 
     /** Returns whether a supervisor ends the claim. */
@@ -194,7 +228,7 @@ final class Attempt<T> {
      * Otherwise only the first retry would show that the codec cannot read what it wrote. Returns what the first caller gets: where
      * the declared type does not say what to rebuild, that is the JSON form, as for a retry.
      */
-    private T readBack(Result result, T value) {
+    T readBack(Result result, T value) {
         try {
             if (result.isJson()) {
                 T rebuilt = new Stored(result.bytes(), true, core.codec()).decode(options.type);
@@ -209,7 +243,7 @@ final class Attempt<T> {
     }
 
     @SuppressWarnings("unchecked") // T is Object.
-    private T finished(T value) {
+    T finished(T value) {
         return options.type == Object.class ? (T) Lazy.finish(value) : value;
     }
 
@@ -234,7 +268,9 @@ final class Attempt<T> {
             return;
         }
         endWithoutResult(lease, End.FAILURE, thrown, threw);
-        if (thrown instanceof HapaxException) { // That of another call must not pass for the end of this one.
+        if (lease.isOneStep() && thrown instanceof HapaxException) {
+            throw Replies.unfinished(threw, thrown);
+        } else if (thrown instanceof HapaxException) { // That of another call must not pass for the end of this one.
             throw new UnrecordedException(Replies.local("unrecorded", threw), null, thrown);
         }
     }

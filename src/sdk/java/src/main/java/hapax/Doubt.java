@@ -11,6 +11,14 @@ import java.util.OptionalLong;
  * @param revision empty for a plain key
  * @param checkpoint the last one; only for {@code recover}
  * @param label only for {@code reconcile}, like {@code value} and {@code releaseReason}
+ * @param stepKey what {@link Execution#stepKey} gave the work
  */
 public record Doubt(String tenant, String operation, Key key, long token, long attempt, Instant since, OptionalLong revision,
-        Optional<Stored> checkpoint, Optional<String> label, Optional<String> value, Optional<String> releaseReason) {}
+        Optional<Stored> checkpoint, Optional<String> label, Optional<String> value, Optional<String> releaseReason,
+        String stepKey) {
+    /** A doubt with an empty {@code stepKey}. */
+    public Doubt(String tenant, String operation, Key key, long token, long attempt, Instant since, OptionalLong revision,
+            Optional<Stored> checkpoint, Optional<String> label, Optional<String> value, Optional<String> releaseReason) {
+        this(tenant, operation, key, token, attempt, since, revision, checkpoint, label, value, releaseReason, "");
+    }
+}

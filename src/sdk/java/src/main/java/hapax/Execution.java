@@ -1,5 +1,6 @@
 package hapax;
 
+import java.sql.Connection;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.OptionalLong;
@@ -10,6 +11,16 @@ public interface Execution {
 
     /** Increases with each grant of the key, so a database can refuse a lower one. It is 0 if the policy does not enforce. */
     long token();
+
+    /** The idempotency key to give to a provider: a UUID that is the same for each attempt, and in a {@link Doubt}. */
+    default String stepKey() {
+        throw new UnsupportedOperationException("this execution has no step key");
+    }
+
+    /** That of {@link Once#transaction}. The work must not commit it or roll it back. */
+    default Connection connection() {
+        throw new IllegalStateException("only work with the option transaction has a connection");
+    }
 
     /** Counts from 1. */
     long attempt();

@@ -10,15 +10,18 @@ import hapax.internal.Clock;
 import hapax.internal.Core;
 import hapax.internal.Encoder;
 import hapax.internal.ExitHook;
+import hapax.internal.Holder;
 import hapax.internal.Json;
 import hapax.internal.Lease;
 import hapax.internal.Progress;
+import hapax.internal.Pruning;
 import hapax.internal.Replies;
 import hapax.internal.RequestTypes;
 import hapax.internal.Resolver;
 import hapax.internal.RevisionMembers;
 import hapax.internal.Text;
 import java.net.URLEncoder;
+import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.Collections;
@@ -31,6 +34,7 @@ import java.util.UUID;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import javax.sql.DataSource;
 
 /**
  * A client of one cluster. Create one, share it between threads, and close it before the process ends.
@@ -95,6 +99,34 @@ public final class HapaxClient implements AutoCloseable {
     }
 
     /**
+     * Describes work with several effects, which a retry or a {@link Worker} finishes after a crash.
+     *
+     * @param argument its class; the argument is stored until the flow ends
+     */
+    public <A, T> FlowBuilder<A, T> flow(String operation, Class<A> argument, Class<T> result) {
+        return new FlowBuilder<>(this, Check.operation(operation), argument, result);
+    }
+
+    /** The same, for a generic argument or result. */
+    public <A, T> FlowBuilder<A, T> flow(String operation, TypeRef<A> argument, TypeRef<T> result) {
+        return new FlowBuilder<>(this, Check.operation(operation), argument.type(), result.type());
+    }
+
+    /**
+     * Deletes the rows of {@code hapax_steps} that no attempt can need any more. Call it daily.
+     *
+     * @return how many it has deleted
+     */
+    public long prune(DataSource source) throws SQLException {
+        return prune(Database.of(source));
+    }
+
+    /** The same, for transactions that a framework manages. */
+    public long prune(Database database) throws SQLException {
+        return Pruning.run(core, database, System.currentTimeMillis());
+    }
+
+    /**
      * Sends one verb with the members of the HTTP API. A claim gets a nonce. {@code request}, {@code result} and
      * {@code checkpoint} are bytes or go through the codec, and {@code token} may be a number. {@code revision} and
      * {@code expect} are integers or their digits. A claim whose lease ends is in doubt, unless it had {@code mark: false}.
@@ -107,6 +139,7 @@ public final class HapaxClient implements AutoCloseable {
             core.obligations().requireOpen();
             Progress.noteClaim();
             body.put("nonce", UUID.randomUUID().toString());
+            body.put("holder", Holder.NAME);
         }
         members.forEach((name, value) -> body.putAll(member(name, value)));
         if (verb == Verb.CLAIM && members.get("request") != null) {
@@ -138,10 +171,14 @@ public final class HapaxClient implements AutoCloseable {
      * @param query any of {@code operation}, {@code state} and {@code limit}, the size of a page
      */
     public Stream<Row> records(Map<String, String> query) {
+        return rows("/v1/records", query);
+    }
+
+    Stream<Row> rows(String listing, Map<String, String> query) {
         var parameters = new HashMap<>(query);
         parameters.putIfAbsent("tenant", tenant);
         String path = parameters.entrySet().stream().map(it -> escape(it.getKey()) + "=" + escape(it.getValue()))
-                .collect(Collectors.joining("&", "/v1/records?", ""));
+                .collect(Collectors.joining("&", listing + "?", ""));
         UnaryOperator<Reply> next = last -> last.text("next_page").map(it -> page(path + "&page=" + escape(it))).orElse(null);
         return Stream.iterate(page(path), Objects::nonNull, next)
                 .flatMap(page -> page.list("rows").stream()).map(row -> Row.of(new Reply(Json.object(row))));
@@ -168,7 +205,10 @@ public final class HapaxClient implements AutoCloseable {
             if (Thread.currentThread().isInterrupted()) {
                 throw Replies.interrupted(null);
             }
-            counts.merge(resolver.reconcile(withTenant(row.tenant()).address(operation, row.key()), row.details()), 1L, Long::sum);
+            // A verdict on a flow names its step.
+            boolean isFlow = row.details().object("flow").flatMap(flow -> flow.text("form")).orElse("").equals("steps");
+            Address address = withTenant(row.tenant()).address(operation, row.key());
+            counts.merge(isFlow ? Resolver.Verdict.UNKNOWN : resolver.reconcile(address, row.details()), 1L, Long::sum);
         });
         return new Reconciled(
                 counts.getOrDefault(Resolver.Verdict.COMPLETED, 0L), counts.getOrDefault(Resolver.Verdict.RELEASED, 0L),
@@ -208,7 +248,7 @@ public final class HapaxClient implements AutoCloseable {
         return core;
     }
 
-    private Address address(String operation, Key key) {
+    Address address(String operation, Key key) {
         return new Address(tenant, Check.operation(operation), requireNonNull(key, "key"), core.traceparent());
     }
 }

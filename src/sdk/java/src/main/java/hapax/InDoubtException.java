@@ -7,7 +7,11 @@ public final class InDoubtException extends HapaxException {
     private static final long serialVersionUID = 1;
 
     public InDoubtException(Reply reply) {
-        super(reply, null);
+        this(reply, null);
+    }
+
+    public InDoubtException(Reply reply, Throwable cause) {
+        super(reply, cause);
     }
 
     /** The revision in doubt; empty for a plain key. If it is not the caller's, the caller's did not run. */

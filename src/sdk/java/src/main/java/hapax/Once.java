@@ -17,6 +17,7 @@ import hapax.internal.RequestTypes;
 import hapax.internal.Resolver;
 import hapax.internal.RevisionMembers;
 import hapax.internal.Supervisor;
+import hapax.internal.Transactions;
 import java.lang.reflect.Type;
 import java.time.Duration;
 import java.time.Instant;
@@ -28,6 +29,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Predicate;
+import javax.sql.DataSource;
 
 /** The options of work that runs once. All are checked before the claim. Like a builder, it belongs to one thread. */
 public final class Once<T> {
@@ -45,19 +47,24 @@ public final class Once<T> {
     private Recovery<T> recovery;
     private long recoverAfterMs;
     private Supervisor supervisor;
+    private Database database;
 
     Once(Core core, Address address, Object request, Type type) {
-        Check.that(!Lazy.includes(Decoder.erase(type)),
-                type.getTypeName() + " cannot be a result: join or collect it in the work, or use executeAsync");
+        checkResult(core, type);
         Check.that(request != null, "the request is null, so every request with this key would count as the same: "
                 + "pass what defines it, or Optional.empty() if nothing does");
-        core.codec().check(type);
 
         this.core = core;
         this.address = address;
         this.type = type;
         claim = new HashMap<>(core.request(request));
         types = new RequestTypes(request, claim.get("request"));
+    }
+
+    static void checkResult(Core core, Type type) {
+        Check.that(!Lazy.includes(Decoder.erase(type)),
+                type.getTypeName() + " cannot be a result: join or collect it in the work, or use executeAsync");
+        core.codec().check(type);
     }
 
     /** How long to wait while another caller runs it. Default: 30 seconds. */
@@ -122,6 +129,30 @@ public final class Once<T> {
         recoverAfterMs = Check.millis("after", after);
         recovery = requireNonNull(lookup, "lookup");
         return this;
+    }
+
+    /**
+     * Declares that the work is one call that gives {@link Execution#stepKey} to its provider. After an unknown outcome, the next
+     * call runs it again, and meets no doubt.
+     *
+     * @param window from the first attempt; shorter than the provider's memory, by the time that a call can be on its way
+     */
+    public Once<T> repeatWithin(Duration window) {
+        return with("repeat_within_ms", Check.millis("repeatWithin", window));
+    }
+
+    /**
+     * Declares that the work is one transaction, which it gets as {@link Execution#connection}. It commits once, and is never in
+     * doubt. Any exception that is no refusal rolls it back, and becomes a {@link TryAgainException}.
+     */
+    public Once<T> transaction(DataSource source) {
+        return transaction(Database.of(source));
+    }
+
+    /** The same, for transactions that a framework manages. */
+    public Once<T> transaction(Database other) {
+        database = requireNonNull(other, "database");
+        return with("transaction", true);
     }
 
     /** Makes the key name an entity that only moves forwards. A revision that it has passed is a {@link SupersededException}. */
@@ -203,7 +234,8 @@ public final class Once<T> {
      * @throws HapaxException if there is no result; its class says why
      */
     public <E extends Exception> Executed<T> execute(Work<? extends T, E> work) throws E {
-        return attempt().execute(requireNonNull(work, "work"));
+        requireNonNull(work, "work");
+        return run(attempt(), work);
     }
 
     /**
@@ -216,7 +248,7 @@ public final class Once<T> {
         var done = new CompletableFuture<Executed<T>>();
         Background.run(() -> {
             try {
-                done.complete(attempt.execute(execution -> work.run(execution).toCompletableFuture().join()));
+                done.complete(run(attempt, execution -> work.run(execution).toCompletableFuture().join()));
             } catch (Throwable e) {
                 done.completeExceptionally(Failures.unwrap(e));
             }
@@ -224,21 +256,55 @@ public final class Once<T> {
         return done;
     }
 
-    private Attempt<T> attempt() {
-        core.obligations().requireOpen();
-        RevisionMembers.checkExpect(claim);
-        Progress.noteClaim();
-
-        var members = new HashMap<>(claim);
-        types.digest(pointers).ifPresent(digest -> members.put("types", digest));
-        QueuedAt.current().ifPresent(timeMs -> members.putIfAbsent("queued_at_ms", timeMs));
-
-        Resolver resolver = recovery == null ? null : new Resolver(core, recovery, recoverAfterMs, retentionMs, null, type);
-        var options = new Attempt.Options(type, waitMs, marks, retentionMs, rejected, retryable, resolver, supervisor);
-        return new Attempt<>(core, address, members, options);
+    private <E extends Exception> Executed<T> run(Attempt<T> attempt, Work<? extends T, E> work) throws E {
+        return database == null ? attempt.execute(work) : attempt.hold(new TransactionAttempt<>(core, attempt, database, work));
     }
 
-    private Once<T> with(String member, Object value) {
+    /** Makes it the claim of a flow. {@code fingerprint} takes the place of the request, unless it is null. */
+    Once<T> asFlow(String fingerprint) {
+        Check.that(marks && recovery == null && database == null && !claim.containsKey("repeat_within_ms"),
+                "a flow has no mark, recover, repeatWithin or transaction: give each step its own");
+        marks = false;
+        if (fingerprint != null) {
+            with("fingerprint", fingerprint);
+        }
+        return with("flow", true);
+    }
+
+    /** Makes it a worker's claim, which has no request. */
+    Once<T> resuming(long token) {
+        claim.remove("fingerprint");
+        return mark(false).waitUpTo(Duration.ZERO).with("resumes", Long.toString(token));
+    }
+
+    /** The members of the claim, with the digest of its request's types. */
+    Map<String, Object> members() {
+        var members = new HashMap<>(claim);
+        types.digest(pointers).ifPresent(digest -> members.put("types", digest));
+        return members;
+    }
+
+    Attempt.Options options() {
+        Resolver resolver = recovery == null ? null : new Resolver(core, recovery, recoverAfterMs, retentionMs, null, type);
+        boolean isOneStep = database != null || claim.containsKey("repeat_within_ms"); // Its grant takes the place of the mark.
+        return new Attempt.Options(type, waitMs, marks && !isOneStep, retentionMs, rejected, retryable, resolver, supervisor);
+    }
+
+    Attempt<T> attempt() {
+        core.obligations().requireOpen();
+        RevisionMembers.checkExpect(claim);
+        if (database != null) {
+            Check.that(!claim.containsKey("repeat_within_ms"), "transaction must not be combined with repeatWithin");
+            Transactions.refuseOpen();
+        }
+        Progress.noteClaim();
+
+        Map<String, Object> members = members();
+        QueuedAt.current().ifPresent(timeMs -> members.putIfAbsent("queued_at_ms", timeMs));
+        return new Attempt<>(core, address, members, options());
+    }
+
+    Once<T> with(String member, Object value) {
         claim.put(member, value);
         return this;
     }

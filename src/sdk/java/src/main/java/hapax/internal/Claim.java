@@ -41,6 +41,7 @@ public final class Claim implements AutoCloseable {
         this.verb = verb;
         this.members = new HashMap<>(members);
         this.members.put("nonce", nonce);
+        this.members.put("holder", Holder.NAME);
         this.members.put("mark", false); // Its holder marks later, or can resume. A claim that says nothing lapses into doubt.
     }
 
@@ -68,6 +69,11 @@ public final class Claim implements AutoCloseable {
             return address.call("http/release", members); // The node finds the key again.
         }
         return address.call("release", Map.of("nonce", nonce));
+    }
+
+    /** A claim with this nonce gets the same grant again. */
+    public String nonce() {
+        return nonce;
     }
 
     /** When the call that gave the last reply was first sent. */

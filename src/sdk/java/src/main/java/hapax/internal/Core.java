@@ -46,7 +46,8 @@ public record Core(Cluster cluster, Obligations obligations, Marks marks, Codec 
         return tree(value, Object.class);
     }
 
-    Object tree(Object value, Type declared) {
+    /** The same, for a value that will be read as this type. */
+    public Object tree(Object value, Type declared) {
         Lazy.requireFinished(value);
         try {
             return Json.parse(codec instanceof StandardCodec standard ? standard.encode(value, declared) : codec.encode(value));

@@ -14,7 +14,8 @@ import java.util.stream.Stream;
 
 /** Classifies what the application throws. */
 public final class Failures {
-    private static final Pattern CALLER_OF_WORK = Pattern.compile("hapax\\.(Attempt|internal\\.Resolver|servlet\\.Exchange)\\.");
+    private static final Pattern CALLER_OF_WORK =
+            Pattern.compile("hapax\\.(\\w*Attempt|Journal|internal\\.Resolver|servlet\\.Exchange)\\.");
     private static final Pattern PARALLEL_STEP = Pattern.compile("java\\.util\\.concurrent\\."
             + "((CountedCompleter|Recursive\\w+|ForkJoinTask\\$\\w+)\\.exec|ForkJoinTask\\.get\\w*Exception)");
 

@@ -6,6 +6,7 @@ import hapax.Key;
 import hapax.Reply;
 import hapax.Stored;
 import hapax.UnavailableException;
+import java.sql.Connection;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -29,6 +30,7 @@ public final class Lease implements Execution {
     public static final int REASON_BYTES_MAX = 512;
 
     private static final long END_TIMEOUT_MS = 3_600_000;
+    private static final long STEP_TIMEOUT_MIN_MS = 1000;
     private static final long RENEW_BACKOFF_MS = 50;
     private static final long CLOCK_CHECK_INTERVAL_MS = 1000; // Timers stand still while the machine is suspended.
 
@@ -41,6 +43,7 @@ public final class Lease implements Execution {
     private final Object leaseMs;
     private final String value;
     private final OptionalLong revision;
+    private final boolean isOneStep;
     private final CountDownLatch over = new CountDownLatch(1);
     private final AtomicLong actUntil = new AtomicLong(Long.MIN_VALUE);
     private final AtomicReference<Mark> mark = new AtomicReference<>(Mark.UNSET);
@@ -50,6 +53,7 @@ public final class Lease implements Execution {
     private volatile long giveUpAt = Long.MAX_VALUE;
     private volatile Future<?> timer;
     private volatile boolean hasOwnProgress;
+    private volatile Connection connection;
 
     public Lease(Core core, Address address, Map<String, Object> claim, Reply grant, long sentAt) {
         this.core = core;
@@ -60,7 +64,8 @@ public final class Lease implements Execution {
         value = (String) claim.get("value");
         revision = claim.get("revision") instanceof String digits ? OptionalLong.of(Long.parseLong(digits)) : OptionalLong.empty();
         extend(sentAt, grant);
-        if (grant.flag("marked")) {
+        isOneStep = claim.containsKey("repeat_within_ms") || claim.containsKey("transaction");
+        if (grant.flag("marked") || isOneStep) { // The grant of a one-step form has begun its step.
             mark.set(Mark.SET);
         }
     }
@@ -95,6 +100,34 @@ public final class Lease implements Execution {
     /** Whether the work has called {@link #mark} or {@link #checkpoint} itself. */
     public boolean hasOwnProgress() {
         return hasOwnProgress;
+    }
+
+    public Address address() {
+        return address;
+    }
+
+    public Reply grant() {
+        return grant;
+    }
+
+    /** Whether the work runs again after an unknown outcome, in place of a doubt. */
+    public boolean isOneStep() {
+        return isOneStep;
+    }
+
+    /** Gives the work its transaction. */
+    public void lend(Connection open) {
+        connection = open;
+    }
+
+    @Override
+    public Connection connection() {
+        return connection == null ? Execution.super.connection() : connection;
+    }
+
+    @Override
+    public String stepKey() {
+        return grant.text("step_key").orElseThrow();
     }
 
     @Override
@@ -233,6 +266,12 @@ public final class Lease implements Execution {
         }
     }
 
+    /** Sends {@code step}, and waits as long as the lease lasts. An interrupt would leave it unknown whether a step has begun. */
+    public Reply step(Map<String, Object> members) {
+        long timeoutMs = Math.max(actUntil.get() - Clock.now(), STEP_TIMEOUT_MIN_MS);
+        return core.cluster().sendUninterruptibly(call("step", members), timeoutMs);
+    }
+
     /** Stops renewing. A claim that has not ended then lapses. */
     public void stop() {
         over.countDown();
@@ -251,7 +290,7 @@ public final class Lease implements Execution {
     /** Ends the claim of work that failed: it is in doubt if it has the mark. */
     public void abandon(String reason) {
         Mark known = mark.get();
-        if (known == Mark.SET && token != 0) {
+        if (known == Mark.SET && token != 0 && !isOneStep) {
             Log.warning(this + " is in doubt: " + reason);
         }
         if (known == Mark.ASKED) {
@@ -299,7 +338,8 @@ public final class Lease implements Execution {
 
     private Reply deliver(String verb, Ending ending, long timeoutMs) {
         Reply reply = ending.deliver(members -> core.cluster().sendUninterruptibly(call(verb, members), timeoutMs));
-        if (!Replies.isSuccess(reply)) {
+        boolean isUnfinished = (verb.equals("step") || isOneStep) && Replies.stopsFlow(reply);
+        if (!Replies.isSuccess(reply) && !isUnfinished) {
             Log.error("the outcome of " + this + " was refused: " + reply);
             if (!verb.equals("release") && !reply.is("fenced") && !reply.is("conflict")) {
                 abandon("its outcome was refused");

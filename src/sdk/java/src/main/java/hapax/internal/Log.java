@@ -40,6 +40,11 @@ public final class Log {
         LOGGER.log(System.Logger.Level.WARNING, message);
     }
 
+    /** {@code cause} may be null. */
+    public static void warning(String message, Throwable cause) {
+        LOGGER.log(System.Logger.Level.WARNING, message, cause);
+    }
+
     public static void error(String message) {
         LOGGER.log(System.Logger.Level.ERROR, message);
     }

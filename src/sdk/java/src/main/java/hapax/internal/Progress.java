@@ -1,5 +1,6 @@
 package hapax.internal;
 
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 
 /** What a framework reports of a protected request's handler. The filter keeps it in a request attribute. */
@@ -24,6 +25,17 @@ public final class Progress {
     private volatile boolean mayHaveCommitted;
     private volatile boolean lacksCommit;
     private volatile boolean hasClaimed;
+    private volatile RequestFlows flows;
+
+    /** Declares that the handler has no effect outside its flows. */
+    public void onlyFlows(RequestFlows ofRequest) {
+        flows = ofRequest;
+    }
+
+    /** Those of this thread's request, if its route has {@code onlyFlows}. */
+    public static Optional<RequestFlows> currentFlows() {
+        return Optional.ofNullable(CURRENT.get()).map(current -> current.flows);
+    }
 
     /** Makes this the request of the thread, and returns the step that undoes that. */
     public Runnable enterThread() {

@@ -23,7 +23,7 @@ public final class Replies {
             "released", "resolved", "forgotten", "ignored", "state", "page");
 
     /** The members of a call that nodes before 0.4.0 refuse. */
-    private static final Set<String> NEW_MEMBERS = Set.of("types", "queued_at_ms", "route.secret");
+    private static final Set<String> NEW_MEMBERS = Set.of("types", "queued_at_ms", "route.secret", "holder");
 
     private Replies() {}
 
@@ -40,6 +40,16 @@ public final class Replies {
     /** A refusal that no node gave. */
     public static Reply local(String name, String detail) {
         return new Reply(Map.of("reply", name, "detail", detail));
+    }
+
+    /** For a flow or a one-step form whose attempt has stopped without the word of a node. */
+    public static InFlightException unfinished(String why, Throwable cause) {
+        return new InFlightException(local("in_flight", "it is unfinished, and a retry goes on: " + why), cause);
+    }
+
+    /** Whether a node has ended the claim of a flow that cannot go on. */
+    public static boolean stopsFlow(Reply reply) {
+        return reply.is("in_flight") || reply.is("in_doubt");
     }
 
     public static UnavailableException interrupted(InterruptedException cause) {

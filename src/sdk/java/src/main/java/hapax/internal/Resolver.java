@@ -64,7 +64,8 @@ public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long reten
         OptionalLong revision = reply.revisions().map(it -> OptionalLong.of(it.last())).orElseGet(() -> reply.revision("revision"));
         var doubt = new Doubt(address.tenant(), address.operation(), address.key(), Replies.token(reply),
                 reply.number("attempt").orElseThrow(), Instant.ofEpochMilli(reply.number("since_ms").orElseThrow()), revision,
-                Replies.checkpoint(reply, core.codec()), reply.text("label"), reply.text("value"), reply.text("release_reason"));
+                Replies.checkpoint(reply, core.codec()), reply.text("label"), reply.text("value"), reply.text("release_reason"),
+                reply.text("step_key").orElse(""));
         try {
             return ask(address, doubt);
         } catch (Exception e) {
@@ -93,18 +94,30 @@ public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long reten
             }
             throw e;
         }
+        return content(found).map(value -> {
+            Decision decision = completion(address, "success", value);
+            return decision.ending instanceof Result result && provesNothing(value, result) ? null : decision;
+        }).orElse(new Decision(Verdict.UNKNOWN, null, null));
+    }
+
+    /** What a lookup has returned, unless that is nothing or a failed call. */
+    public static Optional<Object> content(Object returned) {
+        Object found = returned;
         while (found instanceof Optional<?> optional) {
             found = optional.orElse(null);
         }
-        var unknown = new Decision(Verdict.UNKNOWN, null, null);
         if (found == null || (found instanceof HttpResponse<?> response && response.statusCode() / 100 != 2)) {
-            return unknown;
+            return Optional.empty();
         }
         for (String name : FOREIGN_RESPONSES) {
             Check.that(!Lazy.inherits(found.getClass(), name), "check the status of the " + name + ", and return its content");
         }
-        Decision decision = completion(address, "success", found);
-        return decision.ending instanceof Result result && result.isEmpty() && !(found instanceof Record) ? unknown : decision;
+        return Optional.of(found);
+    }
+
+    /** An empty result is how many searches say that they have found nothing. */
+    public static boolean provesNothing(Object found, Result result) {
+        return result.isEmpty() && !(found instanceof Record);
     }
 
     private static boolean isVerdict(Throwable thrown) {

@@ -39,19 +39,38 @@ public record Result(String outcome, byte[] bytes, boolean isJson, Long retentio
         return bytes != null && (isJson ? EMPTY_JSON.contains(new String(bytes, UTF_8)) : bytes.length == 0);
     }
 
+    /** As the end of a step: see {@link Ends}. */
+    public Reply asEnd() {
+        var members = new HashMap<String, Object>(Map.of("outcome", outcome, "metadata", Map.of()));
+        members.putAll(fits() ? kept() : omitted());
+        return new Reply(members);
+    }
+
     @Override
     public Reply deliver(Function<Map<String, Object>, Reply> send) {
-        if (bytes != null && bytes.length <= RESULT_BYTES_MAX) {
-            Reply reply = send.apply(with(isJson
-                    ? Map.of("result", new String(bytes, UTF_8), "result_encoding", "utf-8",
-                            "metadata", Map.of("content_type", "application/json"))
-                    : Map.of("result", Text.base64(bytes), "result_encoding", "base64")));
+        if (fits()) {
+            Reply reply = send.apply(with(kept()));
             if (!reply.is("too_large")) { // The policy may keep less.
                 return reply;
             }
         }
+        return send.apply(with(omitted()));
+    }
+
+    private boolean fits() {
+        return bytes != null && bytes.length <= RESULT_BYTES_MAX;
+    }
+
+    private Map<String, ?> kept() {
+        return isJson
+                ? Map.of("result", new String(bytes, UTF_8), "result_encoding", "utf-8",
+                        "metadata", Map.of("content_type", "application/json"))
+                : Map.of("result", Text.base64(bytes), "result_encoding", "base64");
+    }
+
+    private Map<String, ?> omitted() {
         byte[] omitted = requireNonNullElse(bytes, new byte[0]);
-        return send.apply(with(Map.of("result_omitted", Map.of("length", omitted.length, "sha256", Text.sha256(omitted)))));
+        return Map.of("result_omitted", Map.of("length", omitted.length, "sha256", Text.sha256(omitted)));
     }
 
     private Map<String, Object> with(Map<String, ?> content) {

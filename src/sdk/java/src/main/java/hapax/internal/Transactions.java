@@ -28,6 +28,17 @@ public abstract class Transactions {
     /** Those of this thread's transaction, without any that a savepoint has undone. */
     protected abstract Stream<Waiter> waiters();
 
+    /** Whether this thread has a transaction, also one that only reads. */
+    protected abstract boolean isOpen();
+
+    /** Throws {@link IllegalStateException} within a transaction. */
+    public static void refuseOpen() {
+        if (OF_SPRING != null && OF_SPRING.isOpen()) {
+            throw new IllegalStateException(
+                    "a transaction is open, and its rollback would undo what Hapax has recorded: call this outside @Transactional");
+        }
+    }
+
     public static Optional<Open> watch() {
         return Optional.ofNullable(OF_SPRING).map(Transactions::watchThread);
     }

@@ -19,6 +19,11 @@ public final class SpringTransactions extends Transactions {
     }
 
     @Override
+    protected boolean isOpen() {
+        return OuterTransaction.exists();
+    }
+
+    @Override
     protected Stream<Waiter> waiters() {
         return OuterTransaction.waiters();
     }
