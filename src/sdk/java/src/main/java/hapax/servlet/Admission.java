@@ -15,6 +15,7 @@ import hapax.internal.HttpForm;
 import hapax.internal.Lease;
 import hapax.internal.Log;
 import hapax.internal.Replies;
+import hapax.internal.RequestFlows;
 import hapax.internal.Resolver;
 import hapax.internal.Text;
 import jakarta.servlet.http.HttpServletRequest;
@@ -43,8 +44,8 @@ final class Admission {
     /** The handler runs unprotected. */
     record Pass(HttpServletRequest request) implements Decision {}
 
-    /** The handler runs under the lease, which the receiver must end. */
-    record Run(HttpServletRequest request, Lease lease, Reply grant) implements Decision {}
+    /** The handler runs under the lease, which the receiver must end. {@code flows} is null without {@code onlyFlows}. */
+    record Run(HttpServletRequest request, Lease lease, Reply grant, RequestFlows flows) implements Decision {}
 
     private final Route route;
     private final KeySource source;
@@ -52,6 +53,7 @@ final class Admission {
     private final Core core;
     private final HttpServletRequest request;
     private RequestBody body;
+    private String callerName;
 
     Admission(Routes.Match match, HttpServletRequest request) {
         route = match.route();
@@ -108,7 +110,8 @@ final class Admission {
             if (caller.isEmpty() || Callers.isUnstable(caller.get(), request)) {
                 return new Respond(caller.isEmpty() ? Refusals.NO_CALLER : Refusals.UNSTABLE_CALLER);
             }
-            tenant = route.tenantOf(caller.get());
+            callerName = caller.get();
+            tenant = route.tenantOf(callerName);
         }
 
         var address = new Address(tenant, route.operation, key, traceparent());
@@ -152,6 +155,7 @@ final class Admission {
     private Map<String, Object> claimMembers() {
         Map<String, Object> http = ClaimMembers.http(match, request, body.bytes());
         var members = new HashMap<String, Object>(Map.of("route", route.members(), "http", http, "lease_ms", LEASE_MS));
+        Optional.ofNullable(route.repeatWithinMs).ifPresent(windowMs -> members.put("repeat_within_ms", windowMs));
         members.put("value", route.value.apply(view()));
         Optional.ofNullable(route.label.apply(view())).ifPresent(label -> members.put("label", Text.clip(label, LABEL_BYTES_MAX)));
         Optional.ofNullable(route.firstSent).map(it -> it.apply(view())).ifPresent(it -> members.put("first_sent", it.toString()));
@@ -166,7 +170,7 @@ final class Admission {
         while (true) {
             long sentAt = Clock.now();
             boolean waits = reply != null && reply.is("in_flight");
-            boolean withMark = !waits && route.onFailure != OnFailure.RETRY && body.bytes().length <= MARKING_BYTES_MAX;
+            boolean withMark = !waits && route.marks() && body.bytes().length <= MARKING_BYTES_MAX;
             try (var claim = Claim.ofRequest(core, address, members)) {
                 try {
                     reply = claim.send(withMark, waits ? Math.min(until, sentAt + Cluster.HOLD_MAX_MS) : sentAt);
@@ -175,7 +179,7 @@ final class Admission {
                 }
                 HttpForm.logWarnings(reply);
                 if (reply.is("granted")) {
-                    return begin(new Lease(core, address.withKey(Replies.key(reply)), members, reply, claim.sentAt()), reply);
+                    return begin(new Lease(core, address.withKey(Replies.key(reply)), members, reply, claim.sentAt()), members);
                 }
             }
 
@@ -200,14 +204,21 @@ final class Admission {
         return new Resolver(core, recovery, route.recoverAfterMs, null, route.members(), null).recover(address, reply);
     }
 
-    private Decision begin(Lease lease, Reply grant) {
+    private Decision begin(Lease lease, Map<String, Object> members) {
         try {
-            lease.begin(route.onFailure != OnFailure.RETRY);
-            return new Run(view(), lease, grant);
+            RequestFlows flows = route.hasOnlyFlows ? flows(lease, members) : null;
+            lease.begin(route.marks());
+            return new Run(view(), lease, lease.grant(), flows);
         } catch (HapaxException | IllegalStateException e) {
             Log.warning("a request for " + lease + " is refused: " + e.getMessage());
             return new Respond(Refusals.UNAVAILABLE);
         }
+    }
+
+    private RequestFlows flows(Lease lease, Map<String, Object> members) {
+        String fingerprint = lease.grant().text("fingerprint").orElseThrow();
+        return new RequestFlows(
+                new RequestFlows.Identity(lease.address(), fingerprint, callerName, (String) members.get("first_sent")));
     }
 
     private Decision unavailable(Claim claim, Address address, UnavailableException failure, boolean mayPass) {

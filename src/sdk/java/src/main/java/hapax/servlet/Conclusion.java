@@ -64,7 +64,7 @@ final class Conclusion {
             lease.release("no route matched");
         } else if (thrown != null && !hasOutcome && isFailure(thrown)) {
             endFailed(thrown, false, isSuccess());
-        } else if (progress.lacksCommit() && !hasOutcome && response.getStatus() < 400) {
+        } else if (progress.lacksCommit() && !route.hasOnlyFlows && !hasOutcome && response.getStatus() < 400) {
             abandon("status " + response.getStatus() + " followed a transaction that did not commit", isSuccess());
         } else if (response.replacesSuccess() && !hasOutcome) {
             lease.abandon("status " + response.getStatus() + " replaced a success");

@@ -10,6 +10,7 @@ import hapax.internal.Ending;
 import hapax.internal.Lease;
 import hapax.internal.Log;
 import hapax.internal.Progress;
+import hapax.internal.RequestFlows;
 import hapax.internal.Transactions;
 import jakarta.servlet.AsyncContext;
 import jakarta.servlet.AsyncEvent;
@@ -48,6 +49,7 @@ final class Exchange implements AsyncListener {
     private final Route route;
     private final Lease lease;
     private final Reply grant;
+    private final RequestFlows flows; // Null without onlyFlows.
     private final ProtectedRequest request;
     private final BufferedResponse response;
     private final Conclusion conclusion;
@@ -67,6 +69,8 @@ final class Exchange implements AsyncListener {
         this.route = route;
         lease = run.lease();
         grant = run.grant();
+        flows = run.flows();
+        progress.onlyFlows(flows);
         lease.stopRenewingAfter(HANDLER_TIMEOUT_MS);
         response = new BufferedResponse(original, this);
         request = new ProtectedRequest(run.request(), response, this);
@@ -112,6 +116,10 @@ final class Exchange implements AsyncListener {
         } catch (Throwable thrown) {
             leave.run();
             outer.ifPresent(Transactions.Open::wasUsed);
+            if (thrown instanceof Exception && unfinishedFlow().isPresent() && !ended.get() && !in.isAsyncStarted()) {
+                finish();
+                return;
+            }
             if (!failsEarlyAnswer(thrown)) {
                 threw(thrown);
             }
@@ -227,7 +235,9 @@ final class Exchange implements AsyncListener {
     /** The response turns out to be a stream. */
     void stream() throws IOException {
         if (!ended.get()) {
-            if (conclusion.isSuccess() && !markBeforeSuccess()) {
+            if (unfinishedFlow().isPresent()) {
+                throw new IOException("the stream cannot begin, since a flow of " + lease + " has not ended");
+            } else if (conclusion.isSuccess() && !markBeforeSuccess()) {
                 throw new IOException("the stream cannot begin, since the mark of " + lease + " is not set");
             }
             lease.renewWithoutLimit();
@@ -255,7 +265,19 @@ final class Exchange implements AsyncListener {
         }
     }
 
+    /** Why a flow of the request has not ended, while the client can still hear of it. */
+    private Optional<HapaxException> unfinishedFlow() {
+        return flows == null || response.isStream() ? Optional.empty() : flows.unfinished();
+    }
+
     private Optional<Answer> endClaim() {
+        HapaxException unfinished = flows == null ? null : flows.unfinished().orElse(null);
+        if (unfinished != null) { // Whatever the handler has answered must not be replayed.
+            Log.warning("a flow of " + lease + " has not ended: " + unfinished.getMessage(), unfinished.getCause());
+            lease.release("a flow of the request has not ended");
+            return Optional.of(Refusals.formatted(Refusals.ofFlow(unfinished.reply()), route.refusal));
+        }
+
         boolean endsLater = false;
         try {
             // A container also reports a hang-up as an exception.

@@ -282,6 +282,24 @@ public final class FilterBuilder {
         return this;
     }
 
+    /**
+     * With true, declares that the handler has no effect outside its flows. Its failure then leaves no doubt, and a flow without a
+     * key takes the request's. While a flow is unfinished, the client gets 409, whatever the handler answers.
+     */
+    public FilterBuilder onlyFlows(boolean hasNoOtherEffect) {
+        route.hasOnlyFlows = hasNoOtherEffect;
+        return this;
+    }
+
+    /**
+     * Declares that the handler's effect is one call that gives {@link hapax.Execution#stepKey} to its provider. After an unknown
+     * outcome, a retry within this window runs it again.
+     */
+    public FilterBuilder repeatWithin(Duration window) {
+        route.repeatWithinMs = Check.millis("repeatWithin", window);
+        return this;
+    }
+
     /** The amount at stake, such as {@code 12.34EUR}, or null. The function may read the body. */
     public FilterBuilder value(Function<HttpServletRequest, String> amount) {
         route.value = requireNonNull(amount, "value");

@@ -6,6 +6,7 @@ import hapax.Answer;
 import hapax.Reply;
 import hapax.internal.Json;
 import hapax.internal.Log;
+import hapax.internal.Replies;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.Function;
@@ -22,7 +23,21 @@ final class Refusals {
     static final Answer UNREADABLE = problem(400, "invalid", "the request body could not be read completely", Map.of());
     static final Answer UNAVAILABLE = notClaimed("unavailable").withHeader("retry-after", "1");
 
+    private static final long VERDICT_MS = 60_000; // An operator takes longer than a worker.
+
     private Refusals() {}
+
+    /** For a request whose flow has not ended. The cause is for the service, not for its clients. */
+    static Answer ofFlow(Reply reply) {
+        if (reply.is("mismatch")) {
+            return problem(422, "mismatch", "this key was used for a different request", Map.of());
+        } else if (!Replies.stopsFlow(reply)) {
+            return UNAVAILABLE;
+        }
+        long afterMs = reply.is("in_flight") ? reply.number("retry_after_ms").orElse(0L) : VERDICT_MS;
+        return problem(409, reply.name(), "the request has begun, and has not ended yet", Map.of())
+                .withHeader("retry-after", Long.toString(Math.max(Math.ceilDiv(afterMs, 1000), 1)));
+    }
 
     static Answer noKey(String field) {
         return invalid(field, field + " is missing");

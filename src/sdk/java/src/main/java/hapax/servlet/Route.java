@@ -63,6 +63,8 @@ final class Route implements Cloneable {
     List<String> dropHeaders = List.of();
     Map<Integer, Outcome> outcomes = Map.of();
     boolean warns;
+    boolean hasOnlyFlows;
+    Long repeatWithinMs;
     RequestRecovery recovery;
     long recoverAfterMs;
     Predicate<Exception> retryable = NothingHappenedException.class::isInstance;
@@ -86,6 +88,8 @@ final class Route implements Cloneable {
         Check.that(webhook != null || (secret == null && !isVerifiedByProxy), "secret and verifiedByProxy need webhook");
         Check.that(secret == null || isAlwaysSentToANode(),
                 "a node checks secret, so it excludes unavailable(PASS), required(false) and requestBytes over 1 MiB: use verify");
+        Check.that(!hasOnlyFlows || (repeatWithinMs == null && recovery == null),
+                "onlyFlows must not be combined with repeatWithin or recover: give each step its own");
         if (webhook != null) {
             Check.that(!operation.equals("http"), "a webhook needs an operation of its own");
             Check.that(checksSignatures() || isVerifiedByProxy, "a forged delivery could take the key of a real one: "
@@ -95,6 +99,11 @@ final class Route implements Cloneable {
             outcomes.forEach((status, it) -> Check.that(status < 300 || it == Outcome.RELEASE || it == Outcome.IN_DOUBT,
                     "outcomes: " + status + " must be RELEASE or IN_DOUBT, since a webhook remembers only a 2xx"));
         }
+    }
+
+    /** Whether a failure of the handler may leave a doubt. */
+    boolean marks() {
+        return onFailure != OnFailure.RETRY && !hasOnlyFlows && repeatWithinMs == null;
     }
 
     private boolean isAlwaysSentToANode() {
@@ -185,7 +194,7 @@ final class Route implements Cloneable {
         var members = new HashMap<String, Object>(Map.of("only", only, "ignore", ignore,
                 "fingerprint_headers", fingerprintHeaders, "keep_headers", keepHeaders, "drop_headers", dropHeaders));
         members.values().removeIf(List.of()::equals);
-        members.putAll(Map.of("keep_body", keepsBody, "any_path", allowsAnyPath));
+        members.putAll(Map.of("keep_body", keepsBody, "any_path", allowsAnyPath, "only_flows", hasOnlyFlows));
         members.values().removeIf(Boolean.FALSE::equals);
         members.put("strict", true); // A node of 0.3.0 needs it.
         members.put("required", needsKey());
