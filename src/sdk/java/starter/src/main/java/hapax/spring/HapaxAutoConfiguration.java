@@ -26,7 +26,8 @@ import org.springframework.util.StringUtils;
 /** Provides a client, and protects what the application chooses. */
 @AutoConfiguration
 @EnableConfigurationProperties(HapaxProperties.class)
-@Import({MethodConfiguration.class, WebConfiguration.class, ConsumerConfiguration.class, HealthConfiguration.class})
+@Import({MethodConfiguration.class, WebConfiguration.class, ConsumerConfiguration.class, HealthConfiguration.class,
+        FlowConfiguration.class})
 public class HapaxAutoConfiguration {
     @Bean(destroyMethod = "")
     @ConditionalOnMissingBean

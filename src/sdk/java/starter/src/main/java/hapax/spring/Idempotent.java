@@ -1,8 +1,11 @@
 package hapax.spring;
 
+import hapax.Database;
 import hapax.Doubt;
+import hapax.Execution;
 import hapax.Recovery;
 import hapax.RejectedException;
+import hapax.TryAgainException;
 import java.lang.annotation.Documented;
 import java.lang.annotation.ElementType;
 import java.lang.annotation.Retention;
@@ -52,6 +55,18 @@ public @interface Idempotent {
 
     /** Declares that the method's transaction is its only effect, so that a rollback releases the key. */
     boolean onlyDatabase() default false;
+
+    /**
+     * Declares that the method is one call that gives {@link Execution#stepKey} to its provider. After an unknown outcome, a call
+     * within this time runs it again, and meets no doubt.
+     */
+    String repeatWithin() default "";
+
+    /**
+     * Runs the method in a new transaction of the bean {@link Database}, and declares that to be its only effect. It commits once,
+     * and is never in doubt. Any exception that is no refusal rolls it back, and becomes a {@link TryAgainException}.
+     */
+    boolean transaction() default false;
 
     /** How long to wait while another caller runs it. Default: 30 seconds, but none in a listener or an open transaction. */
     String waitUpTo() default "";

@@ -1,6 +1,7 @@
 package hapax.spring.consumer;
 
 import hapax.Execution;
+import hapax.Flow;
 import hapax.HapaxClient;
 import hapax.Once;
 import hapax.spring.method.IdempotentAdvisor;
@@ -22,7 +23,7 @@ import org.springframework.util.ReflectionUtils;
 
 /** Finds out which beans may use Hapax. It follows fields and calls too: Spring's wiring lacks lazy beans and static code. */
 record Wiring(ConfigurableListableBeanFactory beans) {
-    private static final Set<Class<?>> CALLERS = Set.of(HapaxClient.class, Execution.class, Once.class);
+    private static final Set<Class<?>> CALLERS = Set.of(HapaxClient.class, Execution.class, Once.class, Flow.class);
 
     /** Whether a client, an annotated method, or a factory that gives out both can be reached from this bean or a static field. */
     boolean mayUseHapax(Object bean) {

@@ -1,5 +1,6 @@
 package hapax.spring.method;
 
+import hapax.Database;
 import hapax.HapaxClient;
 import hapax.Key;
 import hapax.Once;
@@ -20,6 +21,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.aopalliance.intercept.MethodInvocation;
@@ -30,6 +32,7 @@ import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.expression.EvaluationContext;
 import org.springframework.expression.ExpressionException;
 import org.springframework.scheduling.annotation.Async;
+import org.springframework.util.function.SingletonSupplier;
 
 /** A method with its checked annotation. */
 final class IdempotentMethod {
@@ -39,6 +42,7 @@ final class IdempotentMethod {
     final String operation;
     final ResultType result;
     final boolean onlyDatabase;
+    final boolean isTransaction;
 
     private final Expressions expressions;
     private final Function<EvaluationContext, Object> key;
@@ -50,6 +54,8 @@ final class IdempotentMethod {
     private final List<Class<? extends Exception>> rejected;
     private final Optional<Lookup> lookup;
     private final Duration waitMax;
+    private final Duration repeatWithin;
+    private final Supplier<Database> database;
     private final boolean isListener;
 
     /** Throws {@link IllegalArgumentException} with the remedy. */
@@ -70,6 +76,12 @@ final class IdempotentMethod {
         retryable = List.of(annotation.retryable());
         rejected = List.of(annotation.rejected());
         waitMax = duration(annotation.waitUpTo(), beans);
+
+        repeatWithin = duration(annotation.repeatWithin(), beans);
+        isTransaction = annotation.transaction();
+        database = SingletonSupplier.of(() -> beans.getBean(Database.class));
+        Check.that(!isTransaction || (repeatWithin == null && !onlyDatabase),
+                "transaction must not be combined with repeatWithin or onlyDatabase");
 
         expressions = new Expressions(method, beans);
         key = expressions.key(annotation.key());
@@ -121,6 +133,10 @@ final class IdempotentMethod {
         retryable.forEach(once::retryable);
         rejected.forEach(once::rejected);
         lookup.ifPresent(it -> once.recover(it.after(), doubt -> it.call((ProxyMethodInvocation) call, doubt)));
+        Optional.ofNullable(repeatWithin).ifPresent(once::repeatWithin);
+        if (isTransaction) {
+            once.transaction(database.get());
+        }
 
         if (waitMax != null) {
             once.waitUpTo(waitMax);

@@ -45,7 +45,9 @@ public final class Invocation {
         if (running == null) {
             throw IdempotentAdvisor.refusal(call.getMethod(), "an aspect moves it to another thread: give that a lower order");
         }
-        running.supervisor.enterBody();
+        if (!running.method.isTransaction) { // Its row, and no supervisor, says how it has ended.
+            running.supervisor.enterBody();
+        }
         return call.proceed();
     }
 
