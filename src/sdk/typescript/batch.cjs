@@ -22,7 +22,7 @@ const { Silence } = require("./diagnosis.cjs");
  * @property {(error: unknown) => void} reject
  */
 
-const VERBS = new Set(["claim", "renew", "complete", "release", "resolve", "forget", "get"]);
+const VERBS = new Set(["claim", "renew", "step", "complete", "release", "resolve", "forget", "get"]);
 const CALL_BYTES_MAX = 16 << 10;
 const BATCH_BYTES_MAX = 512 << 10;
 const BATCH_CALLS_MAX = 256;

@@ -6,6 +6,7 @@
  */
 "use strict";
 const { randomUUID } = require("./builtins.cjs").crypto;
+const { hostname } = require("./builtins.cjs").os;
 const { Forms } = require("./forms.cjs");
 const { Raw, write } = require("./json.cjs");
 const { textOf } = require("./options.cjs");
@@ -19,6 +20,8 @@ const { revisionMembers } = require("./revisions.cjs");
 const REASON_BYTES = 512;
 /** A node holds no call longer. */
 const WAIT_MS_MAX = 60_000;
+/** This process, as a record names it to operators. */
+const HOLDER = `${fitText(hostname(), 100)}, pid ${process.pid}`;
 
 /**
  * `hold` is how long a node may hold the call. `text` gives the body for what is left of that time.
@@ -27,8 +30,9 @@ const WAIT_MS_MAX = 60_000;
 async function bodyOf(verb, members) {
   const body = { ...members };
   if (verb === "claim") Object.assign(body, { nonce: body.nonce ?? randomUUID() }, revisionMembers(body), firstSentMembers(body));
+  if (verb === "claim") body.holder ??= HOLDER;
   if (verb === "claim" && body.request !== undefined) checkCompared(body);
-  if (verb === "release" && body.reason !== undefined && body.reason !== null) body.reason = fitReason(body.reason);
+  if (verb === "release" && body.reason !== undefined && body.reason !== null) body.reason = fitText(body.reason);
   if (body.checkpoint !== undefined && !(body.checkpoint instanceof Uint8Array)) body.checkpoint = new Raw(packCheckpoint(body.checkpoint));
   const [request, result] = await Promise.all([requestMembers(body), body.result === undefined ? undefined : packResult(body.result)]);
   Object.assign(body, { request: undefined }, request, result && resultMembers(result, body.metadata));
@@ -47,11 +51,11 @@ async function bodyOf(verb, members) {
 
 /**
  * Cuts between characters, and replaces lone surrogates.
- * @param {unknown} reason @returns {string}
+ * @param {unknown} text @param {number} [bytesMax] @returns {string}
  */
-function fitReason(reason) {
-  const bytes = Buffer.alloc(REASON_BYTES);
-  return bytes.toString("utf8", 0, new TextEncoder().encodeInto(textOf(reason), bytes).written);
+function fitText(text, bytesMax = REASON_BYTES) {
+  const bytes = Buffer.alloc(bytesMax);
+  return bytes.toString("utf8", 0, new TextEncoder().encodeInto(textOf(text), bytes).written);
 }
 
-module.exports = { bodyOf };
+module.exports = { HOLDER, bodyOf, fitText };

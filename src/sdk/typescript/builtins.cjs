@@ -13,6 +13,7 @@ const events = process.getBuiltinModule("node:events");
 const fs = process.getBuiltinModule("node:fs");
 const https = process.getBuiltinModule("node:https");
 const modules = process.getBuiltinModule("node:module");
+const os = process.getBuiltinModule("node:os");
 const path = process.getBuiltinModule("node:path");
 const stream = process.getBuiltinModule("node:stream");
 const timers = process.getBuiltinModule("node:timers/promises");
@@ -20,4 +21,4 @@ const tls = process.getBuiltinModule("node:tls");
 const url = process.getBuiltinModule("node:url");
 const util = process.getBuiltinModule("node:util");
 
-module.exports = { asyncHooks, buffer, crypto, diagnostics, events, fs, https, modules, path, stream, timers, tls, url, util };
+module.exports = { asyncHooks, buffer, crypto, diagnostics, events, fs, https, modules, os, path, stream, timers, tls, url, util };

@@ -23,7 +23,7 @@ const { HapaxError, InDoubt, InFlight, LostLease, Mismatch, RevisionConflict, Sp
 /** @import { Reply } from "./failover.cjs" */
 /** @import { Sends } from "./sends.cjs" */
 /** @typedef {string | Uint8Array} Key */
-/** @typedef {"claim" | "renew" | "complete" | "release" | "resolve" | "forget" | "get"} Verb */
+/** @typedef {"claim" | "renew" | "step" | "complete" | "release" | "resolve" | "forget" | "get"} Verb */
 
 const BODY_BYTES = 1 << 20;
 /** A node holds a claim no longer, so that one which has died is noticed. */
@@ -122,10 +122,15 @@ class Calls {
    * All records, or those of an `operation` or in a `state` such as `in_doubt`. A `key` is a string, or bytes.
    * @param {Record<string, string>} [query] @returns {AsyncGenerator<Answer>}
    */
-  async *records(query = {}) {
+  records(query = {}) {
+    return this._rows("/v1/records", query);
+  }
+
+  /** The rows of all pages of a listing. @internal @param {string} path @param {Record<string, string>} query @returns {AsyncGenerator<Answer>} */
+  async *_rows(path, query) {
     const next = new URLSearchParams({ tenant: this._tenant, ...query });
     for (;;) {
-      const { rows, next_page } = await this._ask(`/v1/records?${next}`, undefined, this._timeout, 0, this._traceOf({}));
+      const { rows, next_page } = await this._ask(`${path}?${next}`, undefined, this._timeout, 0, this._traceOf({}));
       for (const row of rows) yield { ...row, key: keyOf(row) };
       if (!next_page) return;
       next.set("page", next_page);

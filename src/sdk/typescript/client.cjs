@@ -2,23 +2,28 @@
 "use strict";
 const { Calls, now } = require("./calls.cjs");
 const { HapaxError, InDoubt, InFlight, LostLease, Rejected, Spent, TryAgain, Unrecorded } = require("./errors.cjs");
-const { NothingHappened, Reject } = require("./errors.cjs");
+const { judge } = require("./failures.cjs");
 const { firstSentMembers } = require("./first-sent.cjs");
-const { awaitWork, isOfOneStep, ofEveryStep } = require("./joined.cjs");
-const { Unfinished, finish } = require("./lazy.cjs");
+const { databaseOf, refuseOpenTransaction } = require("./flows/databases.cjs");
+const { performTransaction } = require("./flows/one-transaction.cjs");
+const { prune } = require("./flows/prune.cjs");
+const { awaitWork } = require("./joined.cjs");
+const { finish } = require("./lazy.cjs");
 const { Claimant, Marks } = require("./marking.cjs");
 const { addressOf, asHolder, isHeldByCaller } = require("./nesting.cjs");
-const { checkOptions, demand, textOf } = require("./options.cjs");
+const { checkOptions, demand } = require("./options.cjs");
+const { comparedOf, optionsFor } = require("./per-call.cjs");
 const { queuedAtMembers } = require("./queued-at.cjs");
 const { reconcile } = require("./reconcile.cjs");
 const { isDue, recover, resultStore } = require("./recover.cjs");
-const { isBlank, checkCompared, requestMembers } = require("./requests.cjs");
+const { checkCompared, requestMembers } = require("./requests.cjs");
 const { resultOf } = require("./results.cjs");
 const { revisionMembers } = require("./revisions.cjs");
 const { Run } = require("./run.cjs");
 
 /** @import { Answer, Key } from "./calls.cjs" */
 /** @import { Time } from "./first-sent.cjs" */
+/** @import { AnyDatabase } from "./flows/databases.cjs" */
 /** @import { Checked } from "./options.cjs" */
 /** @import { Doubt } from "./recover.cjs" */
 /** @import { Revision } from "./revisions.cjs" */
@@ -37,6 +42,8 @@ const { Run } = require("./run.cjs");
  * - `expect`: the revision that the entity must be at, else `RevisionConflict`; null for any.
  * - `first_sent`: the time of the first attempt, the same for every retry. `first_sent_from: "key"` takes it from the key.
  * - `queued_at`: a broker's timestamp of the message; null for none. One that is older than the memory of keys is in doubt.
+ * - `repeat_within_ms`: the work is one call that gives `run.stepKey` to its provider. For so long, it runs again instead of a doubt.
+ * - `transaction`: the work is one transaction of this database, `run.db`. It commits once, and is never in doubt.
  * @template {any[]} [A=any[]]
  * @typedef {{
  *   recover?: (this: any, doubt: Doubt, ...args: A) => unknown, recover_after_ms?: number,
@@ -44,6 +51,7 @@ const { Run } = require("./run.cjs");
  *   expect?: Revision | null | ((this: any, ...args: A) => Revision | null),
  *   first_sent?: Time | ((this: any, ...args: A) => Time), first_sent_from?: "key",
  *   queued_at?: Time | null | ((this: any, ...args: A) => Time | null),
+ *   repeat_within_ms?: number, transaction?: AnyDatabase,
  *   wait_ms?: number, mark?: boolean, rejected?: Function[], retryable?: Retryable | readonly Retryable[], retention_ms?: number,
  *   encode?: (result: any) => unknown, decode?: (stored: any) => unknown, [x: string]: unknown
  * }} Options
@@ -54,7 +62,6 @@ const { Run } = require("./run.cjs");
  * @template {any[]} A @typedef {((this: any, ...args: A) => unknown) | {} | null | undefined} PerCall
  */
 
-const PER_CALL = ["tenant", "value", "trace", "label", "first_sent_ms"];
 /** A longer timer would fire at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -85,17 +92,41 @@ class Client extends Calls {
   async execute(operation, key, request, work, options = {}) {
     demand(typeof work === "function", "work", "a function");
     const checked = checkOptions(options);
-    const { mark, hooks } = checked;
+    const database = checked.transaction === undefined ? undefined : databaseOf(checked.transaction);
+    if (database) refuseOpenTransaction();
+    return this._hold(await this._claimOf(operation, key, request, checked), checked, Run, (run, asOwner) => {
+      const call = () => asOwner(() => awaitWork(async () => finish(await work(run))));
+      return database ? performTransaction(run, database, call, checked) : perform(run, call, checked);
+    });
+  }
+
+  /**
+   * The members of a claim. The request is copied before this returns its promise.
+   * @internal @param {string} operation @param {Key} key @param {unknown} request @param {Checked} checked @returns {Promise<Answer>}
+   */
+  async _claimOf(operation, key, request, checked) {
     // The work may change what it was given, and the calls that follow must still name the same record.
+    /** @type {Answer} */
     const claim = { ...checked.claim, operation, key: key instanceof Uint8Array ? new Uint8Array(key) : key };
     Object.assign(claim, revisionMembers(claim), firstSentMembers(claim), queuedAtMembers(claim));
-    checkCompared({ ...claim, request });
+    if (!claim.resumes) checkCompared({ ...claim, request });
     // Timers make some of them, so the trace is decided here.
-    Object.assign(claim, { request: undefined, traceparent: this._traceOf(claim) }, await requestMembers({ ...claim, request }));
+    return Object.assign(claim, { request: undefined, traceparent: this._traceOf(claim) }, await requestMembers({ ...claim, request }));
+  }
+
+  /**
+   * Claims, and returns the stored result or that of `act`, which must end the claim. It runs the application's code in `asOwner`.
+   * @internal @template {Run} R
+   * @param {Answer} claim @param {Checked} checked @param {new (...args: ConstructorParameters<typeof Run>) => R} kind
+   * @param {(run: R, asOwner: <T>(work: () => Promise<T>) => Promise<T>) => Promise<Executed<any>>} act
+   * @returns {Promise<Executed<any>>}
+   */
+  async _hold(claim, checked, kind, act) {
+    const { mark, hooks } = checked;
     const address = addressOf(claim, this._tenant);
-    const run = await (isHeldByCaller(address) ? this.#acquireNested(claim, mark) : this.#acquireOrRecover(claim, checked));
+    const run = await (isHeldByCaller(address) ? this.#acquireNested(claim, mark, kind) : this.#acquireOrRecover(claim, checked, kind));
     if (!(run instanceof Run)) return hooks.decode ? { ...run, value: await hooks.decode(run.value) } : run;
-    const running = perform(run, () => asHolder(address, () => awaitWork(async () => finish(await work(run)))), checked);
+    const running = act(/** @type {R} */ (run), (work) => asHolder(address, work)).finally(() => run._over());
     return this._closeAfter(running, address);
   }
 
@@ -107,6 +138,14 @@ class Client extends Calls {
    */
   reconcile(operation, lookUp, options) {
     return reconcile(this, operation, lookUp, options);
+  }
+
+  /**
+   * Deletes the rows in `hapax_steps` that no attempt can need any more, and returns their number. Call it daily.
+   * @param {AnyDatabase} database @returns {Promise<number>}
+   */
+  async prune(database) {
+    return prune(this, databaseOf(database));
   }
 
   /**
@@ -122,40 +161,41 @@ class Client extends Calls {
     clearTimeout(timer);
   }
 
-  /** @param {Answer} claim @param {Checked} options @returns {Promise<any>} */
-  async #acquireOrRecover(claim, { wait_ms, mark, recovery, retention_ms, hooks }) {
+  /** @param {Answer} claim @param {Checked} options @param {typeof Run} kind @returns {Promise<any>} */
+  async #acquireOrRecover(claim, { wait_ms, mark, recovery, retention_ms, hooks }, kind) {
     try {
-      return await this.#acquire(claim, now() + wait_ms, mark);
+      return await this.#acquire(claim, now() + wait_ms, mark, kind);
     } catch (error) {
       if (!(error instanceof InDoubt) || !recovery || !isDue(error.answer, recovery.after_ms)) throw error;
       if (error.answer.revision !== claim.revision) throw error; // The lookup would answer for another request.
       if (!(await recover(this, claim, error.answer, recovery.lookUp, resultStore(this, retention_ms, hooks)))) throw error;
     }
-    return this.#acquire(claim, now() + wait_ms, mark);
+    return this.#acquire(claim, now() + wait_ms, mark, kind);
   }
 
   /**
    * Claims without waiting. A node still decides, because the outer claim may be one in another cluster.
-   * @param {Answer} claim @param {boolean} mark @returns {Promise<any>}
+   * @param {Answer} claim @param {boolean} mark @param {typeof Run} kind @returns {Promise<any>}
    */
-  async #acquireNested(claim, mark) {
+  async #acquireNested(claim, mark, kind) {
     try {
-      return await this.#acquire(claim, 0, mark);
+      return await this.#acquire(claim, 0, mark, kind);
     } catch (error) {
       if (!(error instanceof InFlight)) throw error;
       throw new InFlight({ ...error.answer, detail: "this call is nested in the work that holds its key", advice: "use another key" });
     }
   }
 
-  /** @param {Answer} claim @param {number} until @param {boolean} mark @returns {Promise<any>} */
-  async #acquire(claim, until, mark) {
+  /** @param {Answer} claim @param {number} until @param {boolean} mark @param {typeof Run} kind @returns {Promise<any>} */
+  async #acquire(claim, until, mark, kind) {
     for (;;) {
       const [claimant, mayWait] = [new Claimant(this, this._marks, claim), now() < until];
       let run;
       try {
         const answer = await claimant.claim(until, mark);
         if (answer.reply === "replayed") return replayed(answer);
-        run = new Run(this, claim, answer, claimant.sent);
+        run = new kind(this, claim, answer, claimant.sent);
+        run._nonce = claimant.nonce;
       } finally {
         claimant.close(run !== undefined);
       }
@@ -175,44 +215,26 @@ class Client extends Calls {
  * @param {Run} run @param {() => Promise<unknown>} work @param {Checked} options @returns {Promise<Executed<any>>}
  */
 async function perform(run, work, options) {
+  let value;
   try {
-    let value;
-    try {
-      value = await work();
-    } catch (error) {
-      throw await endFailed(run, error, options);
-    }
-    return await run._complete("success", value, options.retention_ms, true, options.hooks);
-  } finally {
-    run._over();
+    value = await work();
+  } catch (error) {
+    throw await endFailed(run, error, options);
   }
+  return run._complete("success", value, options.retention_ms, true, options.hooks);
 }
 
 /**
  * Ends the claim of work that threw, and returns what `execute` throws.
- * @param {Run} run @param {any} error @param {Checked} options @returns {Promise<unknown>}
+ * @param {Run} run @param {unknown} thrown @param {Checked} options @returns {Promise<unknown>}
  */
-async function endFailed(run, error, { isRejected, isRetryable, retention_ms }) {
-  const isOfPart = error instanceof Unfinished;
-  while (error instanceof Unfinished) error = error.cause;
-  let reason = `the work threw ${error?.constructor?.name ?? "nothing"}`; // Not its message, which may hold secrets.
-  if (isOfPart) {
-    reason += " in a part of its result";
-  } else if (isOfOneStep(error)) {
-    reason += " in one step of Promise.all";
-  } else if (error instanceof NothingHappened) {
-    await run._release(error.message, true);
-    return new TryAgain({ reply: "try_again", detail: textOf(error.message) }, undefined, error);
-  } else if (error instanceof Reject || (await isRejected(error))) {
-    const why = error instanceof Reject ? error.result : { error: error?.constructor?.name, message: error?.message };
-    const done = await run._complete("rejected", why, retention_ms);
-    return new Rejected({ ...done.answer, reply: "rejected" }, done.value, error);
-  } else if (await ofEveryStep(isRetryable)(error)) {
-    await run._release("the work threw a retryable error", true);
-    return error;
-  }
-  await run._release(reason);
-  if (!(error instanceof HapaxError)) return error; // That of another call must not pass for the end of this one.
+async function endFailed(run, thrown, options) {
+  const { meaning, error, reason, refusal } = await judge(thrown, options);
+  if (meaning === "rejected") return run._reject(refusal, options.retention_ms, error);
+  await run._release(reason, meaning !== "unknown");
+  if (meaning === "nothing_happened") return new TryAgain({ reply: "try_again", detail: reason }, undefined, error);
+  if (meaning === "retryable" || !(error instanceof HapaxError)) return error;
+  // That of another call must not pass for the end of this one.
   return new Unrecorded({ reply: "unrecorded", detail: `the work threw ${error}` }, undefined, error);
 }
 
@@ -251,38 +273,11 @@ function setDefaultClient(client) {
 function idempotent(operation, { key, request, client, ...options }, work) {
   return /** @this {unknown} */ async function (...args) {
     demand(typeof work === "function", "work", "a function");
-    const of = client ?? defaultClient();
-    /** @type {Answer} */
-    const given = { ...options };
-    const lookUp = options.recover;
-    if (typeof lookUp === "function") given.recover = (/** @type {Doubt} */ doubt) => lookUp.call(this, doubt, ...args);
-    for (const name of PER_CALL) {
-      const option = given[name];
-      if (typeof option === "function") given[name] = option.apply(this, args) ?? undefined;
-    }
-    // A missing id must not make all owners share the client's tenant.
-    demand(typeof options.tenant !== "function" || given.tenant !== undefined, "what tenant returns", "the name of a tenant");
-    for (const name of ["revision", "first_sent", "queued_at"]) {
-      if (typeof given[name] === "function") given[name] = given[name].apply(this, args);
-    }
-    if (typeof options.expect === "function") {
-      given.expect = options.expect.apply(this, args);
-      demand(given.expect !== undefined, "what expect returns", "a revision, or null for any");
-    }
+    const given = optionsFor(options, this, args);
     const bound = (/** @type {Run} */ run) => work.call(this, run, ...args);
-    const compared = request === undefined ? requestOf(args) : request.apply(this, args);
-    const isMissing = request === undefined ? compared === null : isBlank(compared, [undefined, null]);
-    demand(!isMissing, "the request", "more than null: give `request` a constant if nothing is compared");
-    return (await of.execute(operation, key.apply(this, args), compared, bound, given)).value;
+    const compared = comparedOf(request, this, args);
+    return (await (client ?? defaultClient()).execute(operation, key.apply(this, args), compared, bound, given)).value;
   };
-}
-
-/** A lone argument is the request itself, as with `request: (order) => order`. @param {unknown[]} args @returns {unknown} */
-function requestOf(args) {
-  const given = [...args];
-  while (given.length > 0 && given.at(-1) === undefined) given.pop();
-  demand(given.length > 0, "request", "given if there is no argument to compare: `request: () => 1`");
-  return given.length === 1 ? given[0] : given;
 }
 
 module.exports = { Client, defaultClient, setDefaultClient, idempotent };

@@ -3,6 +3,9 @@
 const { Client, idempotent } = require("./client.cjs");
 const { HapaxError, InDoubt, InFlight, LostLease, Mismatch, Rejected, Spent, TryAgain } = require("./errors.cjs");
 const { NothingHappened, Reject, RevisionConflict, Superseded, Unavailable, Unrecorded } = require("./errors.cjs");
+const { flow } = require("./flows/flow.cjs");
+const { FlowRun } = require("./flows/flow-run.cjs");
+const { Worker } = require("./flows/worker.cjs");
 const { Run } = require("./run.cjs");
 
 /** @typedef {import("./calls.cjs").Answer} Answer */
@@ -11,6 +14,9 @@ const { Run } = require("./run.cjs");
 /** @typedef {import("./client.cjs").Options} Options */
 /** @typedef {import("./client.cjs").Retryable} Retryable */
 /** @template {any[]} A @typedef {import("./client.cjs").PerCall<A>} PerCall */
+/** @template [T=any] @typedef {import("./flows/databases.cjs").Database<T>} Database */
+/** @template {any[]} [A=any[]] @typedef {import("./flows/flow.cjs").FlowOptions<A>} FlowOptions */
+/** @typedef {import("./flows/steps.cjs").StepOptions} StepOptions */
 /** @typedef {import("./reconcile.cjs").Reconciled} Reconciled */
 /** @typedef {import("./recover.cjs").Doubt} Doubt */
 /** @typedef {import("./revisions.cjs").Revision} Revision */
@@ -21,6 +27,9 @@ module.exports = {
   Client,
   Run,
   idempotent,
+  flow,
+  FlowRun,
+  Worker,
   HapaxError,
   InDoubt,
   InFlight,

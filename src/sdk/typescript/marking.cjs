@@ -85,13 +85,15 @@ class Claimant {
   #marking;
   /** When the last call began, from which its lease counts. */
   sent = new Moment();
+  /** @type {string} */
+  nonce = randomUUID();
 
   /** @param {Calls} calls @param {Marks} marks @param {Answer} claim */
   constructor(calls, marks, claim) {
     this.#calls = calls;
     this.#marks = marks;
     this.#marking = new Marking(marks);
-    this.#claim = { ...claim, nonce: randomUUID() };
+    this.#claim = { ...claim, nonce: this.nonce };
   }
 
   /**

@@ -19,13 +19,14 @@ const { types } = require("./builtins.cjs").util;
  * @property {ErrorTest} isRetryable
  * @property {Hooks} hooks
  * @property {Recovery | undefined} recovery
+ * @property {unknown} transaction The database, if the work is one transaction.
  * @property {Record<string, any>} claim The other options.
  */
 
 /** @param {Record<string, any>} options @returns {Checked} */
 function checkOptions(options) {
   const { wait_ms = 30_000, mark = true, rejected, retryable, retention_ms, encode, decode, ...others } = options;
-  const { recover, recover_after_ms, ...claim } = others;
+  const { recover, recover_after_ms, transaction, ...claim } = others;
   checkDuration("wait_ms", wait_ms ?? 0);
   checkDuration("timeout_ms", claim.timeout_ms ?? 0);
   demand([true, false, 0, 1, null].includes(mark), "mark", "true or false");
@@ -38,15 +39,19 @@ function checkOptions(options) {
   for (const [name, hook] of Object.entries({ encode, decode })) {
     demand(hook === undefined || hook === null || typeof hook === "function", name, "a function");
   }
+  const [hasWindow, isTransaction] = [claim.repeat_within_ms, transaction].map((given) => given !== undefined && given !== null);
+  if (hasWindow) checkWholeMs("repeat_within_ms", claim.repeat_within_ms);
+  demand(!hasWindow || !isTransaction, "repeat_within_ms", "left out with transaction");
   return {
     wait_ms: wait_ms ?? 0,
-    mark: Boolean(mark),
+    mark: Boolean(mark) && !hasWindow && !isTransaction, // The grant of a one-step form begins its step.
     retention_ms: retention_ms ?? undefined,
     isRejected: anyOf(classes.map((kind) => (error) => error instanceof kind)),
     isRetryable: anyOf(tests.map(matcherOf)),
     hooks: { encode, decode },
     recovery: checkRecovery(recover ?? undefined, recover_after_ms ?? undefined),
-    claim: { ...claim, timeout_ms: claim.timeout_ms ?? undefined },
+    transaction: transaction ?? undefined,
+    claim: { ...claim, timeout_ms: claim.timeout_ms ?? undefined, ...(isTransaction && { transaction: true }) },
   };
 }
 
@@ -61,6 +66,11 @@ function checkRecovery(lookUp, after_ms) {
 /** @param {string} name @param {any} value @returns {void} */
 function checkTimeInDoubt(name, value) {
   demand(Number.isFinite(value) && value >= 0, name, "the milliseconds after which an attempt in doubt can no longer take effect");
+}
+
+/** @param {string} name @param {any} value @returns {void} */
+function checkWholeMs(name, value) {
+  demand(Number.isSafeInteger(value) && value >= 0, name, "a whole number of milliseconds from 0");
 }
 
 /** A misspelled option must not pass for an absent one. @param {object} leftOver @returns {void} */
@@ -134,4 +144,4 @@ function textOf(thrown) {
   }
 }
 
-module.exports = { checkOptions, checkTimeInDoubt, refuseUnknown, checkDuration, demand, textOf };
+module.exports = { checkOptions, checkTimeInDoubt, checkWholeMs, refuseUnknown, checkDuration, demand, textOf };

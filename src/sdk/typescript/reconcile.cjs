@@ -42,7 +42,8 @@ async function reconcile(calls, operation, lookUp, options) {
 
   const counts = { completed: 0, released: 0, unknown: 0, not_due: 0, changed: 0, failed: 0 };
   for await (const row of calls.records({ tenant, operation, state: "in_doubt" })) {
-    counts[isDue(row, after_ms) ? await reconcileRow(calls, row, lookUp, store) : "not_due"] += 1;
+    if (row.flow?.form === "steps") counts.unknown += 1; // A verdict on a flow names its step.
+    else counts[isDue(row, after_ms) ? await reconcileRow(calls, row, lookUp, store) : "not_due"] += 1;
   }
   return counts;
 }

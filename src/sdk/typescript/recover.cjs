@@ -25,6 +25,7 @@ const { readRevision } = require("./revisions.cjs");
  * @property {Key} key
  * @property {string} token
  * @property {number} attempt
+ * @property {string} stepKey The key that the work got for its provider.
  * @property {Date} since When it fell into doubt, by the cluster's clock.
  * @property {bigint} [revision] Absent for a plain key.
  * @property {any} [checkpoint] Only for `recover`.
@@ -47,15 +48,15 @@ const isDue = ({ witness, time_ms = witness?.time_ms, since_ms }, after_ms) =>
 
 /** @param {Answer} record @returns {Doubt} */
 function doubtOf(record) {
-  const { tenant, operation, token, attempt, since_ms } = record;
-  const doubt = { tenant, operation, key: keyOf(record), token, attempt, since: new Date(since_ms) };
+  const { tenant, operation, token, attempt, since_ms, step_key: stepKey } = record;
+  const doubt = { tenant, operation, key: keyOf(record), token, attempt, stepKey, since: new Date(since_ms) };
   const revision = readRevision(record.revision ?? record.revisions?.last);
   return revision === undefined ? doubt : { ...doubt, revision };
 }
 
 /**
  * Undefined if the application does not know. Throws if its lookup fails.
- * @param {(doubt: Doubt) => unknown} lookUp @param {Doubt} doubt @returns {Promise<Finding | undefined>}
+ * @template D @param {(doubt: D) => unknown} lookUp @param {D} doubt @returns {Promise<Finding | undefined>}
  */
 async function find(lookUp, doubt) {
   try {

@@ -7,7 +7,7 @@
  */
 "use strict";
 const { keyOf, now } = require("./calls.cjs");
-const { HapaxError, LostLease, Unavailable, Unrecorded } = require("./errors.cjs");
+const { HapaxError, InDoubt, InFlight, LostLease, Rejected, Unavailable, Unrecorded } = require("./errors.cjs");
 const { warn } = require("./log.cjs");
 const { Moment } = require("./moment.cjs");
 const { checkpointOf, packCheckpoint, storedForm, storedMembers } = require("./results.cjs");
@@ -38,6 +38,10 @@ class Run {
   /** @type {Promise<void>} */ #written = Promise.resolve();
   #actUntil = new Moment(-Infinity);
   #beatAt = new Moment(-Infinity);
+  /** With the option `transaction`: the open transaction. @type {any} */
+  db;
+  /** That of the claim which was granted. @internal @type {string | undefined} */
+  _nonce;
 
   /**
    * @internal @param {Calls} calls @param {Answer} claim @param {Answer} grant @param {number | Moment} sent
@@ -47,9 +51,16 @@ class Run {
     this.#timeout = timeout;
     this.#calls = calls;
     this.#claim = claim;
-    if (grant.marked) this.#marked = "yes";
+    // The grant of a one-step form has begun its step.
+    if (grant.marked || claim.transaction || Number.isInteger(claim.repeat_within_ms)) this.#marked = "yes";
+    /** @internal */
+    this._grant = grant;
+    /** The owner of the key. @type {string} */
+    this.tenant = claim.tenant === undefined ? calls._tenant : (claim.tenant ?? "default");
     /** The idempotency key. @type {Key} */
     this.key = keyOf(claim);
+    /** The key to give to a provider: the same for each attempt, and in a doubt. @type {string} */
+    this.stepKey = grant.step_key;
     /** What is at stake, such as `12.34EUR`, if the claim says so. @type {string | undefined} */
     this.value = claim.value ?? undefined;
     /** Rises with each grant of this key: whatever the work writes to can refuse a lower one. Compare it as a BigInt. */
@@ -94,6 +105,16 @@ class Run {
     return this.#hasBegun;
   }
 
+  /** The members of its claim. @internal */
+  get _claim() {
+    return this.#claim;
+  }
+
+  /** For how many more milliseconds the work may act. @internal */
+  get _leaseLeft() {
+    return this.#actUntil.left;
+  }
+
   async #mark() {
     if (this.#marked === "no") this.#marked = "asked";
     await this.#write({ mark: true });
@@ -118,7 +139,7 @@ class Run {
     if (this.token === "0") return; // Under the policy modes `observe` and `off` there is no claim.
     const sent = new Moment();
     try {
-      const answer = await this.#call("renew", { lease_ms: this.#claim.lease_ms, ...members }, within);
+      const answer = await this._call("renew", { lease_ms: this.#claim.lease_ms, ...members }, within);
       this.#extend(sent, answer);
       if (members.mark && !answer.marked) {
         throw new HapaxError({ ...answer, reply: "conflict", detail: "the mark is not set: a higher `seq` was there before" });
@@ -130,8 +151,8 @@ class Run {
     this.signal.throwIfAborted();
   }
 
-  /** @param {Verb} verb @param {Answer} members @param {number} [timeout_ms] */
-  #call(verb, members, timeout_ms = this.#timeout) {
+  /** @internal @param {Verb} verb @param {Answer} members @param {number} [timeout_ms] */
+  _call(verb, members, timeout_ms = this.#timeout) {
     const { tenant, operation, key, key_encoding, traceparent, _alone } = this.#claim;
     return this.#calls.call(verb, operation, key, { tenant, key_encoding, traceparent, _alone, token: this.token, timeout_ms, ...members });
   }
@@ -175,12 +196,12 @@ class Run {
     this.#timers[1] = setTimeout(renew, Math.max(this.#beatAt.nextCheck, 50)).unref();
   }
 
-  /** @param {Verb} verb @param {Answer} members @returns {Promise<Answer>} */
-  async #end(verb, members) {
+  /** @internal @param {Verb} verb @param {Answer} members @returns {Promise<Answer>} */
+  async _end(verb, members) {
     try {
-      return this.token === "0" ? { reply: "ignored" } : await this.#call(verb, members);
+      return this.token === "0" ? { reply: "ignored" } : await this._call(verb, members);
     } catch (error) {
-      if (error instanceof Unavailable) this.#call(verb, members, OFFERED_MS).catch((late) => warn("never recorded", late));
+      if (error instanceof Unavailable) this._call(verb, members, OFFERED_MS).catch((late) => warn("never recorded", late));
       throw error;
     }
   }
@@ -192,7 +213,7 @@ class Run {
   async _release(why, nothingHappened = false) {
     if (this.#marked === "asked" && !nothingHappened) return;
     try {
-      await this.#end("release", { reason: why, unknown: this.#marked === "yes" && !nothingHappened });
+      await this._end("release", { reason: why, unknown: this.#marked === "yes" && !nothingHappened });
     } catch (error) {
       warn(`the end of ${this.#claim.operation} is not recorded`, error);
     }
@@ -214,14 +235,24 @@ class Run {
   }
 
   /**
+   * Completes the claim with a refusal, and returns the error for the caller.
+   * @internal @param {unknown} refusal @param {unknown} retention_ms @param {unknown} cause @returns {Promise<Rejected>}
+   */
+  async _reject(refusal, retention_ms, cause) {
+    const done = await this._complete("rejected", refusal, retention_ms);
+    return new Rejected({ ...done.answer, reply: "rejected" }, done.value, cause);
+  }
+
+  /**
    * @param {Answer} members @param {any} value @param {import("./results.cjs").Packed | undefined} packed @param {boolean} keep
    * @returns {Promise<Executed<any>>}
    */
   async #record(members, value, packed, keep) {
     const result = storedMembers(packed, keep);
     try {
-      return { value, replayed: false, answer: await this.#end("complete", { ...members, ...result }) };
+      return { value, replayed: false, answer: await this._end("complete", { ...members, ...result }) };
     } catch (/** @type {any} */ error) {
+      if (error instanceof InFlight || error instanceof InDoubt) throw error; // A flow cannot end yet.
       if (error.reply === "too_large" && keep) return this.#record(members, value, packed, false); // By policy.
       if (!["fenced", "conflict", "unavailable"].includes(error.reply)) await this._release("its outcome was refused");
       throw new (error.reply === "fenced" ? LostLease : Unrecorded)(error.answer, value, error);

@@ -10,6 +10,9 @@ const { mkdtemp, rm } = require("node:fs/promises");
 const { tmpdir } = require("node:os");
 const { join } = require("node:path");
 const { Client, setDefaultClient } = require("./client.cjs");
+const { crashEverywhere } = require("./flows/crashes.cjs");
+
+/** @typedef {import("./flows/crashes.cjs").Crash} Crash */
 
 /**
  * @typedef {object} TestNode
@@ -98,4 +101,4 @@ function untilReady(child) {
   });
 }
 
-module.exports = { startNode };
+module.exports = { crashEverywhere, startNode };

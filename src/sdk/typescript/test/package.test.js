@@ -25,6 +25,11 @@ test("require works where Node cannot require an ES module", () => {
   assert.equal(Number(execFileSync(process.execPath, [...flags, "-p", script], { cwd: import.meta.dirname })), ENTRIES.length);
 });
 
+test("the package has the statements of all SDKs", () => {
+  assert.equal(read("../flows/steps.json"), read("../../sql/steps.json"));
+  assert.ok(require("../package.json").files.includes("/flows"));
+});
+
 test("the fixture gives each test its own keys", async (t) => {
   const node = await startNode();
   t.after(node.stop);

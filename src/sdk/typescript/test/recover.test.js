@@ -19,6 +19,7 @@ async function keyInDoubt(work = crash) {
 test("recover gets the doubt, the arguments and this", async () => {
   const [key, seen] = [await keyInDoubt((run) => run.checkpoint(7n).then(crash)), []];
   const { token, since_ms } = await key.get();
+  const { step_key: stepKey } = await key.execute(1, never).catch((error) => error.answer);
   function recover(...args) {
     seen.push(this, ...args);
     return "found";
@@ -26,7 +27,7 @@ test("recover gets the doubt, the arguments and this", async () => {
   const shop = { charge: idempotent(OPERATION, asking(recover, { key: (id) => id, request: () => 1 }), never) };
   assert.deepEqual([await shop.charge(key.key), await shop.charge(key.key)], ["found", "found"]);
   const doubt = { tenant: "default", operation: OPERATION, key: key.key, token, attempt: 1, since: new Date(since_ms) };
-  assert.deepEqual(seen, [shop, { ...doubt, checkpoint: 7n }, key.key]);
+  assert.deepEqual(seen, [shop, { ...doubt, stepKey, checkpoint: 7n }, key.key]);
 });
 
 test("a recovered result is stored as the work's would be", async () => {

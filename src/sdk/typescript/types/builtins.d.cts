@@ -6,6 +6,7 @@ export const events: typeof import("node:events");
 export const fs: typeof import("node:fs");
 export const https: typeof import("node:https");
 export const modules: typeof import("node:module");
+export const os: typeof import("node:os");
 export const path: typeof import("node:path");
 export const stream: typeof import("node:stream");
 export const timers: typeof import("node:timers/promises");

@@ -1,6 +1,6 @@
 export type Answer = import("./errors.cjs").Answer;
 export type Key = string | Uint8Array;
-export type Verb = "claim" | "renew" | "complete" | "release" | "resolve" | "forget" | "get";
+export type Verb = "claim" | "renew" | "step" | "complete" | "release" | "resolve" | "forget" | "get";
 /** A node holds a claim no longer, so that one which has died is noticed. */
 export const HOLD_MS: 5000;
 /** Milliseconds on a clock that never jumps. */
@@ -50,6 +50,8 @@ export class Calls {
      * @param {Record<string, string>} [query] @returns {AsyncGenerator<Answer>}
      */
     records(query?: Record<string, string>): AsyncGenerator<Answer>;
+    /** The rows of all pages of a listing. @internal @param {string} path @param {Record<string, string>} query @returns {AsyncGenerator<Answer>} */
+    _rows(path: string, query: Record<string, string>): AsyncGenerator<Answer>;
     /**
      * With `verb`, the first try may go in a batch. A call with `sends` is counted there.
      * @internal @param {string} path @param {string | undefined | ((holdLeft: number) => string)} body

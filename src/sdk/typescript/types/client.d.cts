@@ -12,6 +12,8 @@
  * - `expect`: the revision that the entity must be at, else `RevisionConflict`; null for any.
  * - `first_sent`: the time of the first attempt, the same for every retry. `first_sent_from: "key"` takes it from the key.
  * - `queued_at`: a broker's timestamp of the message; null for none. One that is older than the memory of keys is in doubt.
+ * - `repeat_within_ms`: the work is one call that gives `run.stepKey` to its provider. For so long, it runs again instead of a doubt.
+ * - `transaction`: the work is one transaction of this database, `run.db`. It commits once, and is never in doubt.
  */
 export type Options<A extends any[] = any[]> = {
     recover?: (this: any, doubt: Doubt, ...args: A) => unknown;
@@ -21,6 +23,8 @@ export type Options<A extends any[] = any[]> = {
     first_sent?: Time | ((this: any, ...args: A) => Time);
     first_sent_from?: "key";
     queued_at?: Time | null | ((this: any, ...args: A) => Time | null);
+    repeat_within_ms?: number;
+    transaction?: AnyDatabase;
     wait_ms?: number;
     mark?: boolean;
     rejected?: Function[];
@@ -54,12 +58,30 @@ export class Client extends Calls {
      */
     execute<T>(operation: string, key: Key, request: unknown, work: (run: Run) => T | Promise<T>, options?: Options): Promise<Executed<T>>;
     /**
+     * The members of a claim. The request is copied before this returns its promise.
+     * @internal @param {string} operation @param {Key} key @param {unknown} request @param {Checked} checked @returns {Promise<Answer>}
+     */
+    _claimOf(operation: string, key: Key, request: unknown, checked: Checked): Promise<Answer>;
+    /**
+     * Claims, and returns the stored result or that of `act`, which must end the claim. It runs the application's code in `asOwner`.
+     * @internal @template {Run} R
+     * @param {Answer} claim @param {Checked} checked @param {new (...args: ConstructorParameters<typeof Run>) => R} kind
+     * @param {(run: R, asOwner: <T>(work: () => Promise<T>) => Promise<T>) => Promise<Executed<any>>} act
+     * @returns {Promise<Executed<any>>}
+     */
+    _hold<R extends Run>(claim: Answer, checked: Checked, kind: new (...args: ConstructorParameters<typeof Run>) => R, act: (run: R, asOwner: <T>(work: () => Promise<T>) => Promise<T>) => Promise<Executed<any>>): Promise<Executed<any>>;
+    /**
      * Resolves the keys of an operation that have been in doubt for `after_ms`, in this tenant and those below it. `lookUp` answers
      * as `recover` does, or with a Response for the key of a middleware. Throws only if the keys cannot be listed.
      * @param {string} operation @param {(doubt: Doubt) => unknown} lookUp @param {import("./reconcile.cjs").Options} options
      * @returns {Promise<import("./reconcile.cjs").Reconciled>}
      */
     reconcile(operation: string, lookUp: (doubt: Doubt) => unknown, options: import("./reconcile.cjs").Options): Promise<import("./reconcile.cjs").Reconciled>;
+    /**
+     * Deletes the rows in `hapax_steps` that no attempt can need any more, and returns their number. Call it daily.
+     * @param {AnyDatabase} database @returns {Promise<number>}
+     */
+    prune(database: AnyDatabase): Promise<number>;
     /**
      * Waits at most `timeout_ms` for running work, also that of a middleware with this client, and for the first release of each
      * claim that was given up. Call it before `process.exit`.
@@ -98,8 +120,11 @@ export function idempotent<A extends any[], T>(operation: string, { key, request
 import type { Doubt } from "./recover.cjs";
 import type { Revision } from "./revisions.cjs";
 import type { Time } from "./first-sent.cjs";
+import type { AnyDatabase } from "./flows/databases.cjs";
 import { Calls } from "./calls.cjs";
 import { Marks } from "./marking.cjs";
 import type { Key } from "./calls.cjs";
 import { Run } from "./run.cjs";
 import type { Executed } from "./run.cjs";
+import type { Checked } from "./options.cjs";
+import type { Answer } from "./calls.cjs";

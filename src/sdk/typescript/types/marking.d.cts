@@ -4,6 +4,8 @@ export class Claimant {
     constructor(calls: Calls, marks: Marks, claim: Answer);
     /** When the last call began, from which its lease counts. */
     sent: Moment;
+    /** @type {string} */
+    nonce: string;
     /**
      * `granted` or `replayed`. It waits for another holder up to `until`.
      * @param {number} until @param {boolean} mark @returns {Promise<Answer>}

@@ -16,6 +16,10 @@ export type Checked = {
     hooks: Hooks;
     recovery: Recovery | undefined;
     /**
+     * The database, if the work is one transaction.
+     */
+    transaction: unknown;
+    /**
      * The other options.
      */
     claim: Record<string, any>;
@@ -32,12 +36,15 @@ export type Checked = {
  * @property {ErrorTest} isRetryable
  * @property {Hooks} hooks
  * @property {Recovery | undefined} recovery
+ * @property {unknown} transaction The database, if the work is one transaction.
  * @property {Record<string, any>} claim The other options.
  */
 /** @param {Record<string, any>} options @returns {Checked} */
 export function checkOptions(options: Record<string, any>): Checked;
 /** @param {string} name @param {any} value @returns {void} */
 export function checkTimeInDoubt(name: string, value: any): void;
+/** @param {string} name @param {any} value @returns {void} */
+export function checkWholeMs(name: string, value: any): void;
 /** A misspelled option must not pass for an absent one. @param {object} leftOver @returns {void} */
 export function refuseUnknown(leftOver: object): void;
 /** @param {string} name @param {unknown} value @returns {void} */

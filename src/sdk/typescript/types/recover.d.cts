@@ -8,6 +8,10 @@ export type Doubt = {
     token: string;
     attempt: number;
     /**
+     * The key that the work got for its provider.
+     */
+    stepKey: string;
+    /**
      * When it fell into doubt, by the cluster's clock.
      */
     since: Date;
@@ -38,9 +42,9 @@ export type Store = (members: Answer, finding: Finding) => Promise<unknown>;
 export function doubtOf(record: Answer): Doubt;
 /**
  * Undefined if the application does not know. Throws if its lookup fails.
- * @param {(doubt: Doubt) => unknown} lookUp @param {Doubt} doubt @returns {Promise<Finding | undefined>}
+ * @template D @param {(doubt: D) => unknown} lookUp @param {D} doubt @returns {Promise<Finding | undefined>}
  */
-export function find(lookUp: (doubt: Doubt) => unknown, doubt: Doubt): Promise<Finding | undefined>;
+export function find<D>(lookUp: (doubt: D) => unknown, doubt: D): Promise<Finding | undefined>;
 /** @import { Answer, Calls, Key } from "./calls.cjs" */
 /**
  * An attempt that may have had its effect.
@@ -50,6 +54,7 @@ export function find(lookUp: (doubt: Doubt) => unknown, doubt: Doubt): Promise<F
  * @property {Key} key
  * @property {string} token
  * @property {number} attempt
+ * @property {string} stepKey The key that the work got for its provider.
  * @property {Date} since When it fell into doubt, by the cluster's clock.
  * @property {bigint} [revision] Absent for a plain key.
  * @property {any} [checkpoint] Only for `recover`.

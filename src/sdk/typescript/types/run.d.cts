@@ -20,8 +20,18 @@ export class Run {
      * @param {number} [timeout] For each call.
      */
     constructor(calls: Calls, claim: Answer, grant: Answer, sent: number | Moment, timeout?: number);
+    /** With the option `transaction`: the open transaction. @type {any} */
+    db: any;
+    /** That of the claim which was granted. @internal @type {string | undefined} */
+    _nonce: string | undefined;
+    /** @internal */
+    _grant: import("./errors.cjs").Answer;
+    /** The owner of the key. @type {string} */
+    tenant: string;
     /** The idempotency key. @type {Key} */
     key: Key;
+    /** The key to give to a provider: the same for each attempt, and in a doubt. @type {string} */
+    stepKey: string;
     /** What is at stake, such as `12.34EUR`, if the claim says so. @type {string | undefined} */
     value: string | undefined;
     /** Rises with each grant of this key: whatever the work writes to can refuse a lower one. Compare it as a BigInt. */
@@ -47,12 +57,20 @@ export class Run {
     mark(): Promise<void>;
     /** Whether the work itself has asked for a mark or a checkpoint. @internal */
     get _hasBegun(): boolean;
+    /** The members of its claim. @internal */
+    get _claim(): import("./errors.cjs").Answer;
+    /** For how many more milliseconds the work may act. @internal */
+    get _leaseLeft(): number;
+    /** @internal @param {Verb} verb @param {Answer} members @param {number} [timeout_ms] */
+    _call(verb: Verb, members: Answer, timeout_ms?: number): Promise<import("./errors.cjs").Answer>;
     /** Begins to hold the claim: with the mark, or with a lease that is fresh. @internal @param {boolean} mark */
     _begin(mark: boolean): Promise<void>;
     /** Lets the lease run out, which aborts the signal. @internal */
     _stopRenewing(): void;
     /** @internal */
     _over(): void;
+    /** @internal @param {Verb} verb @param {Answer} members @returns {Promise<Answer>} */
+    _end(verb: Verb, members: Answer): Promise<Answer>;
     /**
      * Ends the claim without a result. Where it is not known whether the mark is kept, that shows when the lease ends.
      * @internal @param {string} why @param {boolean} [nothingHappened]
@@ -65,9 +83,16 @@ export class Run {
      * @param {import("./options.cjs").Hooks} [hooks] @returns {Promise<Executed<any>>}
      */
     _complete(outcome: string, value: any, retention_ms: unknown, keep?: boolean, hooks?: import("./options.cjs").Hooks): Promise<Executed<any>>;
+    /**
+     * Completes the claim with a refusal, and returns the error for the caller.
+     * @internal @param {unknown} refusal @param {unknown} retention_ms @param {unknown} cause @returns {Promise<Rejected>}
+     */
+    _reject(refusal: unknown, retention_ms: unknown, cause: unknown): Promise<Rejected>;
     #private;
 }
 import type { Answer } from "./calls.cjs";
 import type { Key } from "./calls.cjs";
+import type { Verb } from "./calls.cjs";
+import { Rejected } from "./errors.cjs";
 import type { Calls } from "./calls.cjs";
 import { Moment } from "./moment.cjs";

@@ -1,3 +1,4 @@
+export type Crash = import("./flows/crashes.cjs").Crash;
 export type TestNode = {
     /**
      * Its HTTP API.
@@ -16,6 +17,7 @@ export type TestNode = {
      */
     stop: () => Promise<void>;
 };
+import { crashEverywhere } from "./flows/crashes.cjs";
 /**
  * Starts `program`: by default that in HAPAX_PROGRAM, or else `hapax` on the PATH.
  * @param {{ program?: string }} [options] @returns {Promise<TestNode>}
@@ -24,3 +26,4 @@ export function startNode({ program }?: {
     program?: string;
 }): Promise<TestNode>;
 import { Client } from "./client.cjs";
+export { crashEverywhere };
