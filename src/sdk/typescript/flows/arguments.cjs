@@ -15,7 +15,7 @@ const { packResult, unpackResult } = require("../results.cjs");
 /** @import { Answer } from "../errors.cjs" */
 /**
  * Stores less than the arguments: `save` makes an id of them, and `load` the array of arguments of that id.
- * @template {any[]} A @typedef {{ save: (...args: A) => unknown, load: (saved: any) => NoInfer<A> | Promise<NoInfer<A>> }} Resume
+ * @template {any[]} A @typedef {{ save: (...args: A) => unknown, load: (saved: any) => [...A] | Promise<[...A]> }} Resume
  */
 
 const BYTES_MAX = 128 << 10;

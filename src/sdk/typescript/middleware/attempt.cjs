@@ -7,10 +7,12 @@
 "use strict";
 const { now } = require("../calls.cjs");
 const { NothingHappened, Unavailable } = require("../errors.cjs");
+const { RequestScope } = require("../flows/request-scope.cjs");
 const { watchClaims } = require("../inner-claims.cjs");
 const { awaitWork, callWork, isOfOneStep } = require("../joined.cjs");
 const { nameOf, warn } = require("../log.cjs");
 const { OFFERED_MS } = require("../run.cjs");
+const { ofFlow } = require("./refusals.cjs");
 const { BUFFER_TIMEOUT_MS, fromWire, hasOutcome, toWire } = require("./responses.cjs");
 const { RunningHandlers } = require("./running-handlers.cjs");
 
@@ -36,6 +38,7 @@ const FAILED_LATE = "the handler failed after its response";
 class Attempt {
   #calls;
   #isRetryable;
+  #isRepeatable;
   /** @type {Answer} */ #members;
   #timer;
   #begun = now();
@@ -59,8 +62,11 @@ class Attempt {
   constructor(calls, settings, { tenant, operation, key, key_encoding, route, traceparent }, grant, run) {
     this.#calls = calls;
     this.#isRetryable = settings.isRetryable;
+    this.#isRepeatable = settings.isRepeatable;
     this.#members = { tenant, operation, key, key_encoding, route, traceparent, token: run.token, context: grant.context };
     this.run = run;
+    /** With `only_flows`: what the flows of the handler know of its request. */
+    this.scope = settings.route.only_flows ? new RequestScope(run) : undefined;
     /** A shadow holds no claim: its handler runs as if unprotected, and nothing is ended. */
     this.isShadow = run.token === "0";
     /** The value of `Hapax-Would`. @type {string | undefined} */
@@ -75,7 +81,25 @@ class Attempt {
 
   /** Calls a handler, and notes the claims that it makes. @template T @param {() => T} handle @returns {T} */
   call(handle) {
-    return watchClaims(() => void (this.#hasBegun = true), () => callWork(handle));
+    return watchClaims(() => void (this.#hasBegun = true), () => this.inScope(() => callWork(handle)));
+  }
+
+  /** Lets the flows of a handler find its request, also that of a shadow. @template T @param {() => T} handle @returns {T} */
+  inScope(handle) {
+    return this.scope ? this.scope.enter(handle) : handle();
+  }
+
+  /** Whether a flow of the request has not ended. The client then gets `refuseForFlow`, whatever the handler answers. */
+  get hasUnfinishedFlow() {
+    return this.scope?.unfinished !== undefined;
+  }
+
+  /** Frees the key for a retry, and returns what to send. @returns {Promise<Message>} */
+  async refuseForFlow() {
+    const unfinished = this.scope?.unfinished;
+    warn(`${nameOf(this.#members)} is refused for its flow`, unfinished);
+    await this.release("a flow of the request has not ended");
+    return this.format(ofFlow(unfinished?.answer ?? {}));
   }
 
   /** As `call`, for a handler that returns its response. @template T @param {() => Promise<T>} handle @returns {Promise<T>} */
@@ -189,7 +213,7 @@ class Attempt {
     if (this.#hasCrashed) return;
     this.#hasCrashed = true;
     this.spoil(reason);
-    warn(`${nameOf(this.#members)} has no known outcome`, reason);
+    warn(`${nameOf(this.#members)} ${this.#isRepeatable && !this.#isAcknowledged ? "needs a retry" : "has no known outcome"}`, reason);
     await (this.#isAcknowledged ? this.run._leaveInDoubt(reason) : this.run._release(reason));
     this.#over();
   }

@@ -5,6 +5,7 @@
  * unprotected, whatever `unavailable` says.
  */
 "use strict";
+const { HOLDER } = require("../bodies.cjs");
 const { HOLD_MS, now } = require("../calls.cjs");
 const { noteClaim } = require("../inner-claims.cjs");
 const { nameOf, warn } = require("../log.cjs");
@@ -34,8 +35,8 @@ const ENDED_MAX = 3;
  */
 async function claim(calls, settings, members, http, lookUp) {
   noteClaim();
-  const common = { ...members, lease_ms: LEASE_MS, timeout_ms: CALL_TIMEOUT_MS };
-  const mark = settings.route.on_failure !== "retry";
+  const common = { ...members, holder: HOLDER, repeat_within_ms: settings.repeat_within_ms, lease_ms: LEASE_MS, timeout_ms: CALL_TIMEOUT_MS };
+  const mark = marks(settings);
   let [recovery, mayPass, ended] = [settings.recovery, settings.unavailable === "pass", 0];
   /** @type {{ until: number, refusal: Answer } | undefined} */
   let waiting;
@@ -68,6 +69,9 @@ async function claim(calls, settings, members, http, lookUp) {
   return { answer: unavailable() };
 }
 
+/** Whether a failure of the handler may leave a doubt. @param {Settings} settings @returns {boolean} */
+const marks = ({ route, isRepeatable }) => route.on_failure !== "retry" && !isRepeatable;
+
 /** @param {Answer} failure @returns {boolean} */
 const isOutage = (failure) => (failure.obstacle ?? failure).reply === "unavailable" && failure.outage !== false && failure.field !== "gap";
 
@@ -87,7 +91,7 @@ function withoutClaim({ tenant, operation }, error, passes) {
 async function begin(calls, settings, members, grant, sent) {
   const run = new Run(calls, members, grant, sent, CALL_TIMEOUT_MS);
   try {
-    await run._begin(settings.route.on_failure !== "retry");
+    await run._begin(marks(settings));
   } catch (error) {
     warn(`a request for ${nameOf(members)} is refused`, error);
     void run._release("the handler did not begin", true); // The refusal need not wait for a silent cluster again.

@@ -165,8 +165,9 @@ class Guard {
     this.#reportUnseenHeader(isKeyless);
     if (isKeyless && (route.required !== false || !verify)) return withoutKey(settings);
 
-    const tenant = isKeyless ? "" : await this.#tenantOf(view, settings.tenant ?? client._tenant);
-    if (typeof tenant !== "string") return { answer: tenant };
+    const caller = isKeyless ? undefined : await this.#callerOf(view);
+    if (typeof caller === "object") return { answer: caller };
+    const tenant = tenantOf(settings.tenant ?? client._tenant, caller);
 
     // The signature comes before anything that acts on the body.
     const body = await view.body(this.requestBytes);
@@ -193,7 +194,9 @@ class Guard {
     members.traceparent = client._traceOf(members);
     const parameters = source.parameters?.length ? parametersOf(view, source.parameters) : undefined;
     const http = () => ({ ...describe(settings, view, body), parameters });
-    return claim(client, settings, members, http, (doubt) => recovery?.lookUp(strictRequest(), doubt, body.bytes));
+    const admission = await claim(client, settings, members, http, (doubt) => recovery?.lookUp(strictRequest(), doubt, body.bytes));
+    if (admission.attempt?.scope) admission.attempt.scope.caller = caller;
+    return admission;
   }
 
   /** @param {boolean} isKeyless @returns {void} */
@@ -205,10 +208,10 @@ class Guard {
     this.#mayBeMisspelt = false;
   }
 
-  /** The tenant, or a refusal. @param {View} view @param {string} parent @returns {Promise<string | Message>} */
-  async #tenantOf(view, parent) {
+  /** Its name, or a refusal; undefined if all clients are one caller. @param {View} view @returns {Promise<string | Message | undefined>} */
+  async #callerOf(view) {
     const { caller } = this.#settings;
-    if (caller === "one") return parent;
+    if (caller === "one") return undefined;
     const name = textOfId("what caller returns", (await caller(view.request())) ?? "");
     if (NO_CALLER.includes(name.trim())) return noCaller();
 
@@ -217,8 +220,13 @@ class Guard {
       warnOnce(`requests are refused, since caller returns ${instability}: return the id of the client`);
       return unstableCaller();
     }
-    return `${parent}/${/^[a-z0-9._-]{1,63}$/.test(name) ? name : sha256(name)}`;
+    return name;
   }
+}
+
+/** @param {string} parent @param {string | undefined} caller @returns {string} */
+function tenantOf(parent, caller) {
+  return caller === undefined ? parent : `${parent}/${/^[a-z0-9._-]{1,63}$/.test(caller) ? caller : sha256(caller)}`;
 }
 
 /** Whether the head of the request shows that it has no key. @param {Settings} settings @param {View} view @returns {boolean} */

@@ -45,6 +45,7 @@ class NodeExchange {
   /** @type {HeldResponse | undefined} */ #held;
   /** @type {Failure | undefined} */ #failure;
   /** @type {Attempt | undefined} */ #attempt;
+  /** A shadow whose handler runs flows. @type {Attempt | undefined} */ #shadow;
   /** The status of the handler, before any hook. @type {number | undefined} */ #ownStatus;
   /** Set by a framework that shows the routes which a request takes. @type {(status: number) => Routing} */
   routingOf = () => undefined;
@@ -82,6 +83,7 @@ class NodeExchange {
       return false;
     }
     if (attempt?.would) this.#res.setHeader("Hapax-Would", attempt.would);
+    if (attempt?.isShadow && attempt.scope) this.#shadow = attempt;
     if (!attempt || attempt.isShadow) return true;
     this.#attempt = attempt;
     this.#hold(attempt).catch((error) => {
@@ -134,12 +136,12 @@ class NodeExchange {
 
   /** Whether `follow` does more than call. @returns {boolean} */
   get followsHandlers() {
-    return this.#attempt !== undefined;
+    return (this.#attempt ?? this.#shadow) !== undefined;
   }
 
   /** Calls a handler. It may work on after its response, so the claim waits. @param {() => unknown} handle @returns {unknown} */
   follow(handle) {
-    if (!this.#attempt) return handle();
+    if (!this.#attempt) return this.#shadow ? this.#shadow.inScope(handle) : handle();
     return this.#attempt.follow(handle, () => this.#res.headersSent && this.#failedLate());
   }
 
@@ -169,6 +171,7 @@ class NodeExchange {
     const message = await held.message;
     if (encodings !== undefined) headers["accept-encoding"] = encodings;
     if (!message) return held.flush(await attempt.crash("the response broke off"));
+    if (attempt.hasUnfinishedFlow) return held.flush(await attempt.refuseForFlow());
     const end = this.#judge(attempt, held, message);
 
     // A success is recorded only when the work is over. The response does not wait for that.

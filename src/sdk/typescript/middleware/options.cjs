@@ -40,6 +40,8 @@ const { WEBHOOK_KEYS, checkRoute, isToken } = require("./route.cjs");
  * @property {(request: R, doubt: Doubt, body: Buffer) => Maybe<Response | void>} [recover] May also throw `NothingHappened`.
  *   Needs one route with an operation of its own.
  * @property {number} [recover_after_ms] How long a key is in doubt before `recover` is asked.
+ * @property {number} [repeat_within_ms] The handler is one call that gives `stepKey` to its provider. For so long, a retry runs it
+ *   again instead of meeting a doubt.
  * @property {(request: R, body: Buffer) => Maybe<string>} [value] What is at stake, such as `12.34EUR`.
  * @property {(request: R, body: Buffer) => Maybe<string>} [label] A note for operators.
  * @property {(request: R, body: Buffer) => Maybe<import("../first-sent.cjs").Time>} [first_sent] The time of the first attempt.
@@ -64,7 +66,7 @@ function settingsOf(options) {
   const isOneCaller = options?.caller === "one";
   demand(isOneCaller || typeof options?.caller === "function", "caller", 'a function that returns who sent the request, or "one"');
   const { caller, client, tenant, operation = "http", methods = ["POST", "PATCH"], unavailable = "refuse", ...more } = options;
-  const { exempt, key_from, warn = false, retryable, recover, recover_after_ms, value, label, first_sent, ...rest } = more;
+  const { exempt, key_from, warn = false, retryable, recover, recover_after_ms, value, label, first_sent, repeat_within_ms, ...rest } = more;
   const { verify, verified_by_proxy, refusal, request_bytes = NODE_BODY_BYTES_MAX, wait_ms = 10_000, ...routeOptions } = rest;
   const route = checkRoute(routeOptions);
   // Not `instanceof`: a bundler may give each route its own copy of the class.
@@ -79,7 +81,9 @@ function settingsOf(options) {
     demand(given === undefined || typeof given === "function", name, "a function of the request");
   }
   const key = keySource(key_from ?? (route.webhook ? WEBHOOK_KEYS[route.webhook] : "header:idempotency-key"));
-  const { isRetryable, recovery } = checkOptions({ retryable, recover, recover_after_ms });
+  const { isRetryable, recovery } = checkOptions({ retryable, recover, recover_after_ms, repeat_within_ms });
+  const hasWindow = (repeat_within_ms ?? undefined) !== undefined;
+  demand(!route.only_flows || (!hasWindow && !recovery), "only_flows", "without repeat_within_ms and recover: give each step its own");
   demand(Number.isInteger(wait_ms) && wait_ms >= 0 && wait_ms <= WAIT_MS_MAX, "wait_ms", `from 0 to ${WAIT_MS_MAX}`);
   demand(Number.isSafeInteger(request_bytes) && request_bytes > 0, "request_bytes", "a number of bytes from 1");
   const canFindKey = request_bytes <= NODE_BODY_BYTES_MAX || !key.isInBody;
@@ -104,6 +108,9 @@ function settingsOf(options) {
     warn,
     isRetryable: ofEveryStep(isRetryable),
     recovery,
+    repeat_within_ms,
+    /** Whether a retry runs the handler again after any failure. */
+    isRepeatable: hasWindow || route.only_flows === true,
     value,
     label,
     first_sent,

@@ -6,6 +6,9 @@ const { OUTCOME_HEADER, isResponse } = require("./responses.cjs");
 
 /** @import { Message } from "./responses.cjs" */
 
+/** An operator takes longer than a worker. */
+const VERDICT_MS = 60_000;
+
 /** @param {number} status @param {string} reply @param {string} title @param {Record<string, string>} [more] @returns {Message} */
 function problem(status, reply, title, more = {}) {
   const message = more.detail ? `${title}: ${more.detail}` : title;
@@ -39,6 +42,16 @@ function unavailable() {
   return refusal;
 }
 
+/** For a request whose flow has thrown this. The cause is not for clients. @param {import("../errors.cjs").Answer} answer @returns {Message} */
+function ofFlow({ reply, retry_after_ms = 0 }) {
+  if (reply === "mismatch") return problem(422, reply, "this key was used for a different request");
+  if (reply !== "in_flight" && reply !== "in_doubt") return unavailable();
+  const refusal = problem(409, reply, "the request has begun, and has not ended yet");
+  const seconds = Math.ceil((reply === "in_flight" ? retry_after_ms : VERDICT_MS) / 1000);
+  refusal.headers.push(["retry-after", String(Math.max(seconds, 1))]);
+  return refusal;
+}
+
 /**
  * What the option `refusal` makes of an answer. A replay stays as it is, and so does a refusal if the function fails.
  * @param {Message} message @param {(document: any) => unknown} format @returns {Promise<Message>}
@@ -61,4 +74,4 @@ async function reformat(message, format) {
   }
 }
 
-module.exports = { noCaller, noKey, notClaimed, reformat, tooLarge, unavailable, unprotectable, unreadable, unstableCaller, unverified };
+module.exports = { noCaller, noKey, notClaimed, ofFlow, reformat, tooLarge, unavailable, unprotectable, unreadable, unstableCaller, unverified };

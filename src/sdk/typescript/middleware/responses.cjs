@@ -115,6 +115,7 @@ module.exports = {
   BUFFER_TIMEOUT_MS,
   OUTCOME_HEADER,
   buffer,
+  discard,
   fromWire,
   hasOutcome,
   isCorsHeader,

@@ -22,6 +22,7 @@ const { demand, refuseUnknown } = require("../options.cjs");
  * @property {readonly string[]} [fingerprint_headers] Request headers that are compared, too.
  * @property {readonly string[]} [keep_headers] Further response headers to replay.
  * @property {readonly string[]} [drop_headers] Response headers not to replay.
+ * @property {boolean} [only_flows] Says that the handler has no effect outside its flows, so its failure leaves no doubt.
  * @property {Record<number, "success" | "rejected" | "error" | "release" | "in_doubt">} [outcomes] What a status means.
  */
 
@@ -56,7 +57,7 @@ const isToken = (name) => typeof name === "string" && /^[\w!#$%&'*+.^`|~-]+$/.te
 
 /** Returns a copy, with header names in lower case. @param {Route} route @returns {Route} */
 function checkRoute(route) {
-  const { only, ignore, fingerprint_headers, keep_headers, drop_headers, strict, any_path, keep_body, ...more } = route;
+  const { only, ignore, fingerprint_headers, keep_headers, drop_headers, strict, any_path, keep_body, only_flows, ...more } = route;
   const { shed_within_ms, ...scalars } = /** @type {typeof more & { shed_within_ms?: unknown }} */ (more);
   const { required, webhook, secret, on_failure, outcomes, first_sent_from, ...others } = scalars;
   refuseUnknown(others);
@@ -72,7 +73,7 @@ function checkRoute(route) {
   headerNames("drop_headers", drop_headers, lists.keep_headers ?? [], "is also in keep_headers");
   headerNames("first_sent_from", firstSentHeaders(first_sent_from), lists.fingerprint_headers ?? [], "is in fingerprint_headers");
   demand(!only?.length || !ignore?.length, "ignore", "left out if only is given");
-  for (const [name, flag] of Object.entries({ required, any_path, keep_body })) {
+  for (const [name, flag] of Object.entries({ required, any_path, keep_body, only_flows })) {
     demand(flag === undefined || typeof flag === "boolean", name, "true or false");
   }
   if (outcomes !== undefined) checkOutcomes(outcomes, webhook !== undefined);
@@ -87,7 +88,8 @@ function checkRoute(route) {
   }
   // A node of 0.3.0 needs `strict` and `on_failure`.
   const stated = { strict: /** @type {const} */ (true), on_failure: webhook && (on_failure ?? "in_doubt") };
-  return { ...structuredClone(scalars), ...lists, ...stated, any_path: any_path || undefined, keep_body: keep_body || undefined };
+  const flags = { any_path: any_path || undefined, keep_body: keep_body || undefined, only_flows: only_flows || undefined };
+  return { ...structuredClone(scalars), ...lists, ...stated, ...flags };
 }
 
 /** The header that `first_sent_from` names, or none. @param {unknown} source @returns {string[]} */

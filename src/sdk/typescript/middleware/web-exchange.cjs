@@ -7,7 +7,7 @@
 "use strict";
 const { demand } = require("../options.cjs");
 const { readRequest } = require("./request-body.cjs");
-const { OUTCOME_HEADER, buffer, isCorsHeader, isResponse } = require("./responses.cjs");
+const { OUTCOME_HEADER, buffer, discard, isCorsHeader, isResponse } = require("./responses.cjs");
 const { followStream } = require("./web-stream.cjs");
 
 /** @import { Attempt, Failure } from "./attempt.cjs" */
@@ -69,13 +69,18 @@ class WebRequest {
  * @param {Attempt | undefined} attempt @param {() => Promise<Handled>} handle @param {Defer} [defer] @returns {Promise<Response>}
  */
 async function runHandler(attempt, handle, defer) {
-  if (!attempt || attempt.isShadow) return passOn((await handle()).response, attempt?.would);
+  if (!attempt || attempt.isShadow) return passOn((await (attempt ? attempt.inScope(handle) : handle())).response, attempt?.would);
   let response, failure, routing, message, content;
   try {
     ({ response, failure, routing } = await attempt.callAndWait(handle));
   } catch (error) {
+    if (attempt.hasUnfinishedFlow) return toResponse(await attempt.refuseForFlow());
     await attempt.fail(error);
     throw error;
+  }
+  if (attempt.hasUnfinishedFlow) {
+    discard(response?.body);
+    return toResponse(await attempt.refuseForFlow(), corsOf(response?.headers ?? []));
   }
   try {
     demand(isResponse(response) && response.status >= 200, "what the handler returns", "a Response with a final status");
@@ -99,12 +104,15 @@ async function runHandler(attempt, handle, defer) {
     });
   } else if (!deferSuccess?.(end)) {
     const replacement = await end();
-    if (replacement) return toResponse(replacement, new Headers(message.headers.filter(([name]) => isCorsHeader(name))));
+    if (replacement) return toResponse(replacement, corsOf(message.headers));
   }
 
   const headers = new Headers(message.headers.filter(([name]) => name !== OUTCOME_HEADER));
   return new Response(content, { status: message.status, statusText: response.statusText, headers });
 }
+
+/** @param {Iterable<[string, string]>} headers @returns {Headers} */
+const corsOf = (headers) => new Headers([...headers].filter(([name]) => isCorsHeader(name)));
 
 /** @param {Response} response @param {string | undefined} would @returns {Response} */
 function passOn(response, would) {

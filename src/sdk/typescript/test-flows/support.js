@@ -1,7 +1,8 @@
 /** A private node for each file of tests, a new tenant for each test, and the databases. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { DatabaseSync } from "node:sqlite";
@@ -21,6 +22,15 @@ after(node.stop);
 /** That of the test which runs. */
 export let client;
 beforeEach(() => void (client = node.useFreshTenant()));
+
+/** Sets the first policies of the node, whose own port is 30 below that of its HTTP API. */
+export function setPolicies(toml) {
+  const directory = mkdtempSync(`${tmpdir()}/hapax-policies-`);
+  after(() => rmSync(directory, { recursive: true }));
+  writeFileSync(`${directory}/policies.toml`, toml);
+  const options = ["--replaces", "0", "--weaken", "--cluster", `127.0.0.1:${new URL(node.url).port - 30}`];
+  execFileSync(process.env.HAPAX_PROGRAM, ["policy", "set", `${directory}/policies.toml`, ...options], { env: {} });
+}
 
 export const HOUR_MS = 3_600_000;
 /** For a flow whose first argument is its key. */

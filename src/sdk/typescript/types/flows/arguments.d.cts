@@ -3,7 +3,7 @@
  */
 export type Resume<A extends any[]> = {
     save: (...args: A) => unknown;
-    load: (saved: any) => NoInfer<A> | Promise<NoInfer<A>>;
+    load: (saved: any) => [...A] | Promise<[...A]>;
 };
 /** @param {Answer | Raw} stored @param {Resume<any> | undefined} resume @returns {Promise<unknown[]>} */
 export function restoreArguments(stored: Answer | Raw, resume: Resume<any> | undefined): Promise<unknown[]>;

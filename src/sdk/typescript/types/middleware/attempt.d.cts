@@ -31,6 +31,8 @@ export class Attempt {
     /** Gives a refusal the application's format. @type {(message: Message) => Promise<Message>} */
     format: (message: Message) => Promise<Message>;
     run: import("../run.cjs").Run;
+    /** With `only_flows`: what the flows of the handler know of its request. */
+    scope: RequestScope | undefined;
     /** A shadow holds no claim: its handler runs as if unprotected, and nothing is ended. */
     isShadow: boolean;
     /** The value of `Hapax-Would`. @type {string | undefined} */
@@ -39,6 +41,12 @@ export class Attempt {
     gotStatus(): number;
     /** Calls a handler, and notes the claims that it makes. @template T @param {() => T} handle @returns {T} */
     call<T>(handle: () => T): T;
+    /** Lets the flows of a handler find its request, also that of a shadow. @template T @param {() => T} handle @returns {T} */
+    inScope<T>(handle: () => T): T;
+    /** Whether a flow of the request has not ended. The client then gets `refuseForFlow`, whatever the handler answers. */
+    get hasUnfinishedFlow(): boolean;
+    /** Frees the key for a retry, and returns what to send. @returns {Promise<Message>} */
+    refuseForFlow(): Promise<Message>;
     /** As `call`, for a handler that returns its response. @template T @param {() => Promise<T>} handle @returns {Promise<T>} */
     callAndWait<T>(handle: () => Promise<T>): Promise<T>;
     /**
@@ -94,5 +102,6 @@ export class Attempt {
 export const CALL_TIMEOUT_MS: 2000;
 export const REPLACED: "the application replaced the response of the handler with an error";
 import type { Message } from "./responses.cjs";
+import { RequestScope } from "../flows/request-scope.cjs";
 import type { Calls } from "../calls.cjs";
 import type { Answer } from "../calls.cjs";

@@ -79,6 +79,11 @@ export type OwnOptions<R> = {
      */
     recover_after_ms?: number | undefined;
     /**
+     * The handler is one call that gives `stepKey` to its provider. For so long, a retry runs it
+     * again instead of meeting a doubt.
+     */
+    repeat_within_ms?: number | undefined;
+    /**
      * What is at stake, such as `12.34EUR`.
      */
     value?: ((request: R, body: Buffer) => Maybe<string>) | undefined;
@@ -160,6 +165,10 @@ export function settingsOf(options: Options<any>): {
          */
         drop_headers?: readonly string[] | undefined;
         /**
+         * Says that the handler has no effect outside its flows, so its failure leaves no doubt.
+         */
+        only_flows?: boolean | undefined;
+        /**
          * What a status means.
          */
         outcomes?: Record<number, "rejected" | "release" | "success" | "error" | "in_doubt"> | undefined;
@@ -171,6 +180,9 @@ export function settingsOf(options: Options<any>): {
     warn: boolean;
     isRetryable: import("../options.cjs").ErrorTest;
     recovery: import("../options.cjs").Recovery | undefined;
+    repeat_within_ms: number | undefined;
+    /** Whether a retry runs the handler again after any failure. */
+    isRepeatable: boolean;
     value: ((request: any, body: Buffer) => Maybe<string>) | undefined;
     label: ((request: any, body: Buffer) => Maybe<string>) | undefined;
     first_sent: ((request: any, body: Buffer) => Maybe<import("../first-sent.cjs").Time>) | undefined;

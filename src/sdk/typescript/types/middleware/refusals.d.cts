@@ -3,6 +3,8 @@ export function noCaller(): Message;
 export function noKey(field: string): Message;
 /** @param {string} reply */
 export function notClaimed(reply: string): Message;
+/** For a request whose flow has thrown this. The cause is not for clients. @param {import("../errors.cjs").Answer} answer @returns {Message} */
+export function ofFlow({ reply, retry_after_ms }: import("../errors.cjs").Answer): Message;
 /**
  * What the option `refusal` makes of an answer. A replay stays as it is, and so does a refusal if the function fails.
  * @param {Message} message @param {(document: any) => unknown} format @returns {Promise<Message>}

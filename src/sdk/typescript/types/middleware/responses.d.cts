@@ -24,6 +24,8 @@ export function buffer(response: Response, timeout: number): Promise<{
     message: Message;
     content: Buffer<ArrayBuffer> | ReadableStream | null;
 }>;
+/** Stops the source of a body that is not sent. @param {Buffer | ReadableStream | null} content @returns {void} */
+export function discard(content: Buffer | ReadableStream | null): void;
 /** @param {Answer} http @returns {Message} */
 export function fromWire({ status, headers, body }: Answer): Message;
 /** @param {Message} message @returns {boolean} */

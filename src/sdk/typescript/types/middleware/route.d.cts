@@ -52,6 +52,10 @@ export type Route = {
      */
     drop_headers?: readonly string[] | undefined;
     /**
+     * Says that the handler has no effect outside its flows, so its failure leaves no doubt.
+     */
+    only_flows?: boolean | undefined;
+    /**
      * What a status means.
      */
     outcomes?: Record<number, "rejected" | "release" | "success" | "error" | "in_doubt"> | undefined;
