@@ -126,7 +126,7 @@ class Calls {
     return this._rows("/v1/records", query);
   }
 
-  /** The rows of all pages of a listing. @internal @param {string} path @param {Record<string, string>} query @returns {AsyncGenerator<Answer>} */
+  /** The rows of all pages. @internal @param {string} path @param {Record<string, string>} query @returns {AsyncGenerator<Answer>} */
   async *_rows(path, query) {
     const next = new URLSearchParams({ tenant: this._tenant, ...query });
     for (;;) {

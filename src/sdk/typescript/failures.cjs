@@ -31,7 +31,9 @@ async function judge(thrown, { isRejected, isRetryable }) {
 
   if (error instanceof NothingHappened) return { meaning: "nothing_happened", error, reason: textOf(error.message) };
   if (error instanceof Reject) return { meaning: "rejected", error, reason, refusal: error.result };
-  if (await isRejected(error)) return { meaning: "rejected", error, reason, refusal: { error: error?.constructor?.name, message: error?.message } };
+  if (await isRejected(error)) {
+    return { meaning: "rejected", error, reason, refusal: { error: error?.constructor?.name, message: error?.message } };
+  }
   if (await ofEveryStep(isRetryable)(error)) return { meaning: "retryable", error, reason: "the work threw a retryable error" };
   return { meaning: "unknown", error, reason };
 }

@@ -194,9 +194,9 @@ function faultOf(thrown) {
     seen.add(error);
     const code = String(error.originalCode ?? (error.sqlState ? error.errno : error.code));
     const sqlite = code === "ERR_SQLITE_ERROR" ? error.errcode : 0;
-    if (["23505", "1062"].includes(code) || [1555, 2067].includes(sqlite) || /^SQLITE_CONSTRAINT_(PRIMARYKEY|UNIQUE)/.test(code)) return "duplicate";
-    if (["40001", "40P01", "1020", "1213", "P2034"].includes(code) || sqlite % 256 === 5 || code.startsWith("SQLITE_BUSY")) return "collision";
-    if (/^23\w{3}$|^SQLITE_CONSTRAINT/.test(code) || sqlite % 256 === 19) return "constraint";
+    if (/^(23505|1062|SQLITE_CONSTRAINT_(PRIMARYKEY|UNIQUE))$/.test(code) || [1555, 2067].includes(sqlite)) return "duplicate";
+    if (/^(40001|40P01|1020|1213|P2034|SQLITE_BUSY.*)$/.test(code) || sqlite % 256 === 5) return "collision";
+    if (/^(23\w{3}|SQLITE_CONSTRAINT.*)$/.test(code) || sqlite % 256 === 19) return "constraint";
     if (["42P01", "1146"].includes(code) || (code.includes("SQLITE") && /no such table/.test(error.message))) return "no_table";
   }
   return undefined;

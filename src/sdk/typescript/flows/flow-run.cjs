@@ -119,8 +119,8 @@ class FlowRun extends Run {
 
   /** A flow ends its claim with `step`. @internal @param {Verb} verb @param {Answer} members @returns {Promise<Answer>} */
   _end(verb, members) {
-    if (verb === "release") return super._end("step", this.#body({ release: { reason: fitText(members.reason), blocked: this.#isBlocked } }));
-    return super._end("step", this.#body({ complete: { ...withBase64(members), of_step: this.#isRefusedByStep } }));
+    const release = verb === "release" && { reason: fitText(members.reason), blocked: this.#isBlocked };
+    return super._end("step", this.#body(release ? { release } : { complete: { ...withBase64(members), of_step: this.#isRefusedByStep } }));
   }
 
   /** @param {Answer} next @returns {Answer} */
@@ -155,8 +155,10 @@ class FlowRun extends Run {
     try {
       return await this.#pass(step);
     } catch (error) {
-      if (!(error instanceof Crashed) || this.#isClosed) throw error instanceof Crashed ? (this.#stop = error) : error;
-      this.#death.reject((this.#stop = error));
+      if (!(error instanceof Crashed)) throw error;
+      this.#stop = error;
+      if (this.#isClosed) throw error; // The function has returned, and the attempt waits for this step.
+      this.#death.reject(error);
       return new Promise(() => undefined);
     }
   }
@@ -220,7 +222,10 @@ class FlowRun extends Run {
     await this._call("step", release, OFFERED_MS).catch(unlessStopped);
   }
 
-  /** Throws the step's own error if its outcome is unknown. @param {Step} step @param {string} key @returns {Promise<{ end: End, cause?: unknown }>} */
+  /**
+   * Throws the step's own error if its outcome is unknown.
+   * @param {Step} step @param {string} key @returns {Promise<{ end: End, cause?: unknown }>}
+   */
   async #run({ begin: { name, kind }, work, options, database }, key) {
     const call = (/** @type {unknown[]} */ ...args) => awaitWork(async () => finish(await work(...args)));
     try {
@@ -282,13 +287,11 @@ class FlowRun extends Run {
   async #fail(thrown, options) {
     if ((this.#stop ?? thrown) instanceof Crashed) return unfinished("the test has let it crash");
     if (this.#stop) return this.#isReleased ? this.#stop : this.#release(this.#stop, this.#stop.message);
-    if (this.#refusals.has(thrown)) {
-      this.#isRefusedByStep = true;
-      return this._reject(thrown.value, options.retention_ms, thrown.cause);
-    }
+    const { meaning, error, reason, refusal } = await judge(thrown, options);
+    this.#isRefusedByStep = this.#refusals.has(error);
+    if (this.#isRefusedByStep) return this._reject(error.value, options.retention_ms, error.cause);
 
     // The function's own refusal may hide a charge. That of another call must not pass for one.
-    const { meaning, error, reason, refusal } = await judge(thrown, options);
     if (meaning === "rejected" && !(error instanceof HapaxError)) return this._reject(refusal, options.retention_ms, error);
     return this.#release(error, meaning === "nothing_happened" ? reason : (this.#cause ?? `the flow threw ${kindOf(error)}`));
   }
@@ -308,7 +311,8 @@ class FlowRun extends Run {
 
 /** @param {string} why @param {unknown} [cause] @returns {InFlight} */
 function unfinished(why, cause) {
-  return new InFlight({ reply: "in_flight", detail: `the flow is unfinished: ${why}`, unfinished: { cause: why, blocked: false } }, undefined, cause);
+  const answer = { reply: "in_flight", detail: `the flow is unfinished: ${why}`, unfinished: { cause: why, blocked: false } };
+  return new InFlight(answer, undefined, cause);
 }
 
 module.exports = { FlowRun };

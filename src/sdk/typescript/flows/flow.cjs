@@ -6,7 +6,7 @@
 "use strict";
 const { AsyncLocalStorage } = require("../builtins.cjs").asyncHooks;
 const { defaultClient } = require("../client.cjs");
-const { InDoubt, InFlight, Mismatch, Unavailable } = require("../errors.cjs");
+const { HapaxError, InDoubt, InFlight, Mismatch, Unavailable } = require("../errors.cjs");
 const { kindOf } = require("../failures.cjs");
 const { awaitWork } = require("../joined.cjs");
 const { finish } = require("../lazy.cjs");
@@ -104,7 +104,8 @@ class Flow {
     const [client, scope] = [this.client, requestScope()];
     const { key, request, members, caller } = this.#subjectOf(args, scope);
     const checked = checkOptions({ ...optionsFor(this.#options, undefined, args), ...members, flow: true });
-    const [claim, stored] = await Promise.all([client._claimOf(this.operation, key, request, checked), storeArguments(args, this.#resume, caller)]);
+    const claiming = client._claimOf(this.operation, key, request, checked);
+    const [claim, stored] = await Promise.all([claiming, storeArguments(args, this.#resume, caller)]);
 
     /** @param {FlowRun} run */
     const argumentsFor = async (run) => {
@@ -130,7 +131,9 @@ class Flow {
       run._stopping = stopping;
       return this.#restore(run, client);
     };
-    return outsideRequests(async () => this.#attempt(client, await client._claimOf(this.operation, key, undefined, checked), checked, argumentsFor));
+    return outsideRequests(async () => {
+      return this.#attempt(client, await client._claimOf(this.operation, key, undefined, checked), checked, argumentsFor);
+    });
   }
 
   /**
@@ -167,7 +170,7 @@ class Flow {
       }
       return args;
     } catch (cause) {
-      if (cause instanceof Unavailable) throw cause;
+      if (cause instanceof HapaxError && !(cause instanceof Mismatch)) throw cause;
       const why = cause instanceof Mismatch ? "are another request now" : `cannot be restored: ${kindOf(cause)}`;
       throw run._block(new TypeError(`the stored arguments ${why}`, { cause }));
     }

@@ -108,7 +108,8 @@ class Once {
   async #insert(transaction, refusal) {
     const { tenant, key, attempt, _claim: claim, _grant: grant } = this.#run;
     const { fingerprint, keep_rows_ms } = grant.flow;
-    const flow = JSON.stringify({ tenant, operation: claim.operation, key: Buffer.from(key).toString("base64"), revision: claim.revision ?? null });
+    const { operation, revision = null } = claim;
+    const flow = JSON.stringify({ tenant, operation, key: Buffer.from(key).toString("base64"), revision });
     const values = [this.#step.key, fingerprint, refusal ? inAscii(refusal.text) : null, flow, keep_rows_ms, Date.now() + keep_rows_ms];
 
     // A frozen holder may have the lock of this row.

@@ -5,6 +5,8 @@
  */
 "use strict";
 
+/** @typedef {{ name: string, result: Watched<any>, over: Promise<unknown>, isOver: boolean, failure?: ErrorOptions }} Turn */
+
 /** A promise that knows whether anybody waits for it. @template T @extends {Promise<T>} */
 class Watched extends Promise {
   isAwaited = false;
@@ -21,8 +23,7 @@ class Watched extends Promise {
 }
 
 class Turns {
-  /** @type {{ name: string, result: Watched<unknown>, over: Promise<unknown>, isOver: boolean, failure?: ErrorOptions } | undefined} */
-  #last;
+  /** @type {Turn | undefined} */ #last;
 
   /** Throws if a step cannot begin now. @param {string} name @returns {void} */
   demandFree(name) {
@@ -38,8 +39,8 @@ class Turns {
     const over = running.catch((cause) => (turn.failure = { cause })).then(() => (turn.isOver = true));
     /** @type {Watched<T>} */
     const result = new Watched((resolve) => resolve(over.then(() => running)));
-    Promise.prototype.then.call(result, undefined, () => undefined);
-    /** @type {{ name: string, result: Watched<any>, over: Promise<unknown>, isOver: boolean, failure?: ErrorOptions }} */
+    Promise.prototype.then.call(result, undefined, () => undefined); // Handled, but not awaited.
+    /** @type {Turn} */
     const turn = { name, result, over, isOver: false };
     this.#last = turn;
     return result;

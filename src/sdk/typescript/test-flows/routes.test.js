@@ -81,7 +81,8 @@ for (const name of Object.keys(FRAMEWORKS)) {
         fail();
         return `paid ${number} for ${run.caller}`;
       });
-      const post = await serve(t, name, { only_flows: true }, () => pay(effects.length).catch((error) => (catches ? "sorry" : Promise.reject(error))));
+      const work = () => pay(effects.length).catch((error) => (catches ? "sorry" : Promise.reject(error)));
+      const post = await serve(t, name, { only_flows: true }, work);
       const { status, retryAfter, body } = await post();
       assert.deepEqual([status, retryAfter, JSON.parse(body).reply], [409, "1", "in_flight"]);
       assert.equal((await post(2)).status, 422);

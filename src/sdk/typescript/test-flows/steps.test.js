@@ -1,7 +1,7 @@
 /** Steps, arguments and the one-step form with a window, as JavaScript meets them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Client, InDoubt, InFlight, Mismatch, NothingHappened, TryAgain, flow, idempotent } from "hapax";
+import { Client, InDoubt, InFlight, Mismatch, NothingHappened, Reject, TryAgain, flow, idempotent } from "hapax";
 import { forward, gate, startProxy } from "../test-support/proxy.js";
 import { BY_KEY, HOUR_MS, Provider, client, failsOnce, never, record, until } from "./support.js";
 
@@ -117,6 +117,11 @@ test("rejected and retryable say what an error of a step means", async () => {
     await run.step("b", fail(new RangeError("declined")), options);
   });
   for (const _ of "12") await assert.rejects(pay("k"), { name: "Rejected", value: { error: "RangeError", message: "declined" } }, _);
+});
+
+test("the refusal of a step that is returned as a part ends the flow", async () => {
+  const pay = flow("pay", BY_KEY, (run) => ({ paid: run.step("psp", () => Promise.reject(new Reject("no"))) }));
+  await assert.rejects(pay("k"), { name: "Rejected", value: "no" });
 });
 
 test("a result without a form blocks the flow, and its step does not run again", async () => {

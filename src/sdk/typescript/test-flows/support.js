@@ -9,6 +9,7 @@ import { DatabaseSync } from "node:sqlite";
 import { after, beforeEach } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { startNode } from "hapax/testing";
+import mysql from "mysql2/promise";
 import pg from "pg";
 
 const require = createRequire(import.meta.url);
@@ -90,16 +91,17 @@ export function freeze(flow, place) {
 }
 
 const ENTRIES = "CREATE TABLE entries (name TEXT NOT NULL)";
+const newName = () => `test_${randomUUID().replaceAll("-", "")}`;
 
 /** A schema of its own in PostgreSQL. */
 async function schema(t, settings = "") {
-  const name = `test_${randomUUID().replaceAll("-", "")}`;
+  const name = newName();
   const config = { connectionString: process.env.POSTGRESQL.replace("jdbc:", ""), options: `-c search_path=${name} ${settings}` };
   const pool = new pg.Pool(config);
   t.after(() => pool.end());
   await pool.query([`CREATE SCHEMA ${name}`, ...tables.postgres, ENTRIES].join(";"));
   const sql = async (statement) => (await pool.query(statement)).rows;
-  return shop({ database: pool, config, sql, exec: (db, statement) => db.query(statement) });
+  return shop({ database: pool, config, name, sql, exec: (db, statement) => db.query(statement) });
 }
 
 function shop(parts) {
@@ -118,6 +120,28 @@ export const DATABASES = {
     await database.connect();
     t.after(() => database.end());
     return { ...made, database };
+  },
+  async mariadb(t) {
+    const [uri, name] = [process.env.MARIADB, newName()];
+    const first = await mysql.createConnection({ uri });
+    await first.query(`CREATE DATABASE ${name}`).finally(() => first.end());
+    const pool = mysql.createPool({ uri: uri.replace(/\w+$/, name), multipleStatements: true });
+    t.after(() => pool.end());
+    const query = async (db, statement, values) => (await db.query(statement, values))[0];
+    await query(pool, [...tables.mysql, ENTRIES].join(";"));
+
+    async function transaction(work) {
+      const db = await pool.getConnection();
+      try {
+        await db.beginTransaction();
+        await work(db);
+        await db.commit();
+      } finally {
+        await db.rollback().finally(() => db.release());
+      }
+    }
+    const database = { dialect: "mysql", transaction, query, execute: async (...args) => (await query(...args)).affectedRows };
+    return shop({ database, sql: (statement) => query(pool, statement), exec: query });
   },
   async sqlite(t) {
     const directory = mkdtempSync(`${tmpdir()}/hapax-sqlite-`);
@@ -143,3 +167,21 @@ export const DATABASES = {
     return shop({ database, file, sql: async (statement) => sqlite.prepare(statement).all(), exec: (db, statement) => db.exec(statement) });
   },
 };
+
+/** `tasks test-prisma` sets PRISMA. */
+async function withPrisma(t) {
+  const { PrismaPg } = createRequire(`${process.env.PRISMA}/`)("@prisma/adapter-pg");
+  const { PrismaClient } = await import(`${process.env.PRISMA}/generated/client.ts`);
+  const made = await schema(t, "-c default_transaction_isolation=serializable");
+  const prisma = new PrismaClient({ adapter: new PrismaPg(made.config, { schema: made.name }) });
+  t.after(() => prisma.$disconnect());
+  const database = {
+    dialect: "postgres",
+    transaction: (work) => prisma.$transaction(work),
+    query: (db, statement, values) => db.$queryRawUnsafe(statement, ...values),
+    execute: (db, statement, values) => db.$executeRawUnsafe(statement, ...values),
+  };
+  const insert = async (db, name) => (await db.entries.create({ data: { name: String(name) } })).name;
+  return { ...made, database, insert, exec: (db, statement) => db.$executeRawUnsafe(statement) };
+}
+if (process.env.PRISMA) DATABASES.prisma = withPrisma;

@@ -1,4 +1,4 @@
-/** Transactions in PostgreSQL and SQLite. */
+/** Transactions in PostgreSQL, MariaDB and SQLite. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
@@ -8,7 +8,9 @@ import pg from "pg";
 import { gate } from "../test-support/proxy.js";
 import { BY_KEY, DATABASES, client, failsOnce, freeze, never, record } from "./support.js";
 
-const booking = (database, work, options) => flow("pay", { ...BY_KEY, ...options }, (run, key) => run.transaction("book", database, (db) => work(db, key)));
+const booking = (database, work, options) =>
+  flow("pay", { ...BY_KEY, ...options }, (run, key) => run.transaction("book", database, (db) => work(db, key)));
+const available = (...kinds) => kinds.filter((kind) => kind in DATABASES);
 const isUnfinished = (pattern) => (error) => error instanceof InFlight && pattern.test(error.message);
 
 for (const [kind, open] of Object.entries(DATABASES)) {
@@ -58,18 +60,11 @@ for (const [kind, open] of Object.entries(DATABASES)) {
     assert.deepEqual([await book("k"), await entries()], ["k", ["k"]]);
   });
 
-  test(`${kind}: work that commits by itself never completes`, async (t) => {
-    const { database, exec, entries } = await open(t);
-    const pay = booking(database, (db) => exec(db, "INSERT INTO entries VALUES ('a'); COMMIT"));
-    for (const _ of "12") await assert.rejects(pay("k"), isUnfinished(/has committed itself/), _);
-    assert.deepEqual([(await record()).flow.blocked, await entries()], [true, ["a"]]);
-  });
-
   test(`${kind}: a missing table names its command, and a result without a form is rolled back`, async (t) => {
     const { database, insert, entries, sql } = await open(t);
     await assert.rejects(booking(database, async (db) => new Error(await insert(db, "a")))("k"), isUnfinished(/no stored form/));
     await sql("DROP TABLE hapax_steps");
-    await assert.rejects(booking(database, never)("k"), isUnfinished(/`hapax sql (postgres|sqlite)`/));
+    await assert.rejects(booking(database, never)("k"), isUnfinished(/`hapax sql (postgres|mysql|sqlite)`/));
     assert.deepEqual(await entries(), []);
   });
 
@@ -91,7 +86,16 @@ for (const [kind, open] of Object.entries(DATABASES)) {
   });
 }
 
-for (const kind of ["pool", "serializable"]) {
+for (const kind of ["pool", "client", "sqlite"]) {
+  test(`${kind}: work that commits by itself never completes`, async (t) => {
+    const { database, exec, entries } = await DATABASES[kind](t);
+    const pay = booking(database, (db) => exec(db, "INSERT INTO entries VALUES ('a'); COMMIT"));
+    for (const _ of "12") await assert.rejects(pay("k"), isUnfinished(/has committed itself/), _);
+    assert.deepEqual([(await record()).flow.blocked, await entries()], [true, ["a"]]);
+  });
+}
+
+for (const kind of available("pool", "serializable", "mariadb", "prisma")) {
   test(`${kind}: a holder that is frozen before its commit holds the next one up, and commits alone (F5)`, async (t) => {
     const { database, insert, entries } = await DATABASES[kind](t);
     const pay = booking(database, (db) => insert(db, "a"), { lease_ms: 1000 });
@@ -111,19 +115,21 @@ test("the work may return the result of a statement", async (t) => {
   assert.deepEqual([rowCount, rows], [1, [{ name: "a" }]]);
 });
 
-test("a serialization failure is tried again", async (t) => {
-  const { database, insert, entries } = await DATABASES.serializable(t);
-  const bothHaveRead = gate();
-  let reads = 0;
-  const pay = booking(database, async (db) => {
-    const { rowCount } = await db.query("SELECT * FROM entries");
-    if ((reads += 1) === 2) bothHaveRead.open();
-    await bothHaveRead;
-    return insert(db, rowCount);
+for (const kind of available("serializable", "prisma")) {
+  test(`${kind}: a serialization failure is tried again`, async (t) => {
+    const { database, exec, insert, entries } = await DATABASES[kind](t);
+    const bothHaveRead = gate();
+    let reads = 0;
+    const pay = booking(database, async (db) => {
+      const read = await exec(db, "SELECT * FROM entries");
+      if ((reads += 1) === 2) bothHaveRead.open();
+      await bothHaveRead;
+      return insert(db, read.rowCount ?? read);
+    });
+    await Promise.all([pay("a"), pay("b")]);
+    assert.deepEqual([await entries(), reads > 2], [["0", "1"], true]);
   });
-  await Promise.all([pay("a"), pay("b")]);
-  assert.deepEqual([await entries(), reads > 2], [["0", "1"], true]);
-});
+}
 
 for (const arrives of [true, false]) {
   test(`a commit without an answer, which ${arrives ? "has" : "has not"} arrived, counts once`, async (t) => {

@@ -1,9 +1,10 @@
 /** The worker, also for a flow that Python has begun. */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
+import { once as emitted } from "node:events";
 import { test } from "node:test";
 import { Client, InFlight, Worker, flow } from "hapax";
-import { forward, gate, startProxy } from "../test-support/proxy.js";
+import { gate, startProxy } from "../test-support/proxy.js";
 import { BY_KEY, DATABASES, HOUR_MS, client, failsOnce, never, record, until, untilState } from "./support.js";
 
 function start(t, flows, options) {
@@ -68,9 +69,8 @@ test("a worker outlasts an outage", async (t) => {
   const once = failsOnce();
   const pay = flow("pay", BY_KEY, async (run) => [await run.step("a", () => 1), once()][0]);
   await assert.rejects(pay("k"), InFlight);
-  const rows = t.mock.method(client, "_rows");
-  rows.mock.mockImplementationOnce(() => new Client({ nodes: proxy.url, timeout_ms: 50 })._rows("/v1/flows", {}));
-  const proxy = await startProxy(t, forward); // It cuts each request without a body.
+  const [silent, rows] = [await startProxy(t, () => undefined), t.mock.method(client, "_rows")];
+  rows.mock.mockImplementationOnce(() => new Client({ nodes: silent.url, timeout_ms: 50 }).records());
   start(t, [pay]);
   await untilState("completed");
   assert.ok(rows.mock.callCount() > 1);
@@ -135,4 +135,28 @@ test("it finishes a flow that Python has begun, with the same keys and rows", as
   assert.deepEqual(await entries(), ["python", "typescript"]);
   const [first, second] = (await sql("SELECT * FROM hapax_steps")).map((row) => [row.fingerprint, JSON.parse(row.flow), row.keep_ms]);
   assert.deepEqual(first, second);
+});
+
+const PYTHON_WORKER = `
+import sys
+import hapax
+
+@hapax.flow("pay", key=lambda order, note: order["id"])
+def pay(order, note, run):
+    return [run.step("psp", lambda key: "again"), run.step("mail", lambda key: note)]
+
+with hapax.Worker([pay]):
+    sys.stdin.read()
+`;
+
+test("Python's worker finishes a flow that has begun here", async (t) => {
+  const pay = flow("pay", { key: ({ order }) => order.id }, (run) => run.step("psp", () => ({ receipt: 7 })).then(never));
+  const args = { order: { id: "k" }, note: "é" };
+  await assert.rejects(pay(args), InFlight);
+  const env = { ...process.env, HAPAX_TENANT: client._tenant };
+  const python = spawn("python3", ["-c", PYTHON_WORKER], { env, stdio: ["pipe", "inherit", "inherit"] });
+  const closed = emitted(python, "close");
+  t.after(() => (python.stdin.end(), closed));
+  await untilState("completed");
+  assert.deepEqual(await pay(args), [{ receipt: 7 }, "é"]);
 });

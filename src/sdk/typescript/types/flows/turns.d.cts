@@ -1,3 +1,10 @@
+export type Turn = {
+    name: string;
+    result: Watched<any>;
+    over: Promise<unknown>;
+    isOver: boolean;
+    failure?: ErrorOptions;
+};
 export class Turns {
     /** Throws if a step cannot begin now. @param {string} name @returns {void} */
     demandFree(name: string): void;
@@ -7,3 +14,9 @@ export class Turns {
     close(): Promise<void>;
     #private;
 }
+/** @typedef {{ name: string, result: Watched<any>, over: Promise<unknown>, isOver: boolean, failure?: ErrorOptions }} Turn */
+/** A promise that knows whether anybody waits for it. @template T @extends {Promise<T>} */
+declare class Watched<T> extends Promise<T> {
+    isAwaited: boolean;
+}
+export {};
