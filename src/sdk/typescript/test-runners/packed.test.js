@@ -1,7 +1,7 @@
 /** Jest, Vitest and esbuild, unconfigured, in a project that has installed the tarball. `tasks test-slow` sets RUNNERS. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { startNode } from "hapax/testing";
@@ -40,7 +40,8 @@ for (const [runner, file, args] of [
   test(`${runner} imports the packed package`, (t) => {
     const { cwd, run } = project(t);
     copyFileSync(join(import.meta.dirname, file), join(cwd, "shop.test.js"));
-    const { numPassedTests, success } = JSON.parse(run(join(RUNNERS, "node_modules/.bin", runner), ...args));
+    run(join(RUNNERS, "node_modules/.bin", runner), ...args, "--outputFile=report.json");
+    const { numPassedTests, success } = JSON.parse(readFileSync(join(cwd, "report.json"), "utf8"));
     assert.deepEqual([numPassedTests, success], [1, true]);
   });
 }
