@@ -50,7 +50,7 @@ export class Calls {
      * @param {Record<string, string>} [query] @returns {AsyncGenerator<Answer>}
      */
     records(query?: Record<string, string>): AsyncGenerator<Answer>;
-    /** The rows of all pages of a listing. @internal @param {string} path @param {Record<string, string>} query @returns {AsyncGenerator<Answer>} */
+    /** The rows of all pages. @internal @param {string} path @param {Record<string, string>} query @returns {AsyncGenerator<Answer>} */
     _rows(path: string, query: Record<string, string>): AsyncGenerator<Answer>;
     /**
      * With `verb`, the first try may go in a batch. A call with `sends` is counted there.
