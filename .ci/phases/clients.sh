@@ -14,25 +14,35 @@ phase_sdks() {
     "$venv/bin/python" src/sdk/check "$program"
 }
 
-# Runs a language's tests of flows, and adds their totals in the form that is counted.
+# test_flows LANGUAGE TASK...: runs a task with databases, and adds its totals in the form that is counted.
 test_flows() {
     need_languages
     need pg_ctlcluster postgresql
     need mariadb-install-db mariadb-server-core
+    need /usr/include/sqlite3.h libsqlite3-dev
     build_debug
-    "src/sdk/$1/tasks" "$HAPAX_SDK_WORK/$1" prepare || return
-    HAPAX_PROGRAM=$program "src/sdk/$1/tasks" "$HAPAX_SDK_WORK/$1" test-flows |
+    [[ $1 == go || $1 == java ]] || "src/sdk/$1/tasks" "$HAPAX_SDK_WORK/$1" prepare || return
+    HAPAX_PROGRAM=$program "src/sdk/$1/tasks" "$HAPAX_SDK_WORK/$1" "${@:2}" |
         sed -E 's/^([0-9]+) passed; 0 failed; ([0-9]+) skipped$/test result: ok. \1 passed; 0 failed; \2 ignored;/'
 }
 
-# Each database adapter against its server, a crash at each place of a flow, and payments through a service under kills.
+# Flows in each language: each database adapter against its server, and a crash at each place.
 phase_flows() {
-    PYTEST_ADDOPTS="-k 'not all_clients_retry'" test_flows python
+    local language status=0
+    for language in python typescript go java; do
+        PYTEST_ADDOPTS="-k 'not test_trial'" test_flows "$language" test-flows || status=1
+    done
+    return "$status"
 }
 
-# Those payments with clients that retry, and so wait for each dead request's lease.
-phase_retried_flows() {
-    PYTEST_ADDOPTS="-k all_clients_retry" test_flows python
+# Payments through a real service, while it and the nodes are killed.
+phase_trial() {
+    test_flows python test-flows test_trial.py
+}
+
+# TypeScript's transactions through Prisma.
+phase_prisma() {
+    test_flows typescript test-prisma
 }
 
 # Gateway, layer and every middleware against the one table of cases.

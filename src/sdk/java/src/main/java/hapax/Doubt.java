@@ -15,10 +15,4 @@ import java.util.OptionalLong;
  */
 public record Doubt(String tenant, String operation, Key key, long token, long attempt, Instant since, OptionalLong revision,
         Optional<Stored> checkpoint, Optional<String> label, Optional<String> value, Optional<String> releaseReason,
-        String stepKey) {
-    /** A doubt with an empty {@code stepKey}. */
-    public Doubt(String tenant, String operation, Key key, long token, long attempt, Instant since, OptionalLong revision,
-            Optional<Stored> checkpoint, Optional<String> label, Optional<String> value, Optional<String> releaseReason) {
-        this(tenant, operation, key, token, attempt, since, revision, checkpoint, label, value, releaseReason, "");
-    }
-}
+        String stepKey) {}
