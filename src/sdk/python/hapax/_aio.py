@@ -85,7 +85,8 @@ class AsyncRun(Run):
 
     def _pass(self, *step: Any, **options: Any) -> Any:
         """The step begins at once, so one that nobody awaits is not skipped."""
-        return asyncio.wrap_future(_seated(self._in_flow().prepare(*step, **options)))
+        journal = self._in_flow()
+        return journal.watch(step[1], _seated(journal.prepare(*step, **options)))
 
     async def wait_lost(self, timeout: float | None = None) -> bool:  # type: ignore[override]
         return await apart(super().wait_lost, timeout)

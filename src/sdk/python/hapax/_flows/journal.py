@@ -3,11 +3,13 @@
 The node holds the rules. This side counts the steps that it has passed, and carries the end of each to the next call. An end that
 it does not know is left out, and the node then stops the flow."""
 
+import asyncio
 import contextlib
 import dataclasses
 import inspect
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
+from concurrent.futures import Future
 from datetime import timedelta
 from functools import partial
 from typing import Any, Final
@@ -43,6 +45,19 @@ class Step:
     database: Database | None = None
 
 
+@dataclasses.dataclass
+class _Running:
+    """A step of an asynchronous flow, which notes whether the function has awaited it."""
+
+    name: str
+    future: Future[Any]
+    is_awaited: bool = False
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        self.is_awaited = True
+        return asyncio.wrap_future(self.future).__await__()
+
+
 class Journal:
     """Its methods block. `finish` runs a lazy value to its end; in an asynchronous flow, on the event loop."""
 
@@ -51,6 +66,7 @@ class Journal:
         self._position = 0
         self._end: End | None = None
         self._turn = threading.Lock()
+        self._watched: list[_Running] = []
         #: To be stored with the first step.
         self.arguments: Any = None
         #: Whether the worker that runs it is stopping.
@@ -90,7 +106,17 @@ class Journal:
                 raise BadValueError("an asynchronous database needs a flow that is declared async")
             if not self._turn.acquire(blocking=False):
                 raise RuntimeError(f"the step {name} began while another was running: steps run one after another, so await each")
+            try:
+                self._refuse_unseen_failure()
+            except RuntimeError:
+                self._turn.release()
+                raise
         return partial(self._take_turn, step)
+
+    def watch(self, name: str, future: Future[Any]) -> _Running:
+        """The awaitable of a step that has begun."""
+        self._watched.append(_Running(name, future))
+        return self._watched[-1]
 
     def stored_arguments(self) -> Any:
         return self._run._call("step", position=0).get("arguments")
@@ -98,6 +124,13 @@ class Journal:
     def close(self) -> None:
         """Waits for a step that is still running, and lets no other begin."""
         self._turn.acquire()
+        with contextlib.suppress(BaseException), self._blocking():
+            self._refuse_unseen_failure()
+
+    def _refuse_unseen_failure(self) -> None:
+        """Going on would count as the function's choice to do without that step (F8). The caller has the turn."""
+        if (last := self._watched and self._watched[-1]) and not last.is_awaited and last.future.exception():
+            raise RuntimeError(f"the step {last.name} has failed, and nothing has awaited it")
 
     def members(self, verb: str, members: Answer) -> Answer:
         """The body of `step` that stands for `complete` or `release`."""

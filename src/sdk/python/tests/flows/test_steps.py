@@ -186,3 +186,13 @@ class Item:
 def test_a_result_has_the_modules_own_class_although_a_library_has_one_of_that_name():
     assert Item is not pytest.Item
     assert pay(lambda key, run: run.step("a", lambda _: Item("x")).name)("k") == "x"
+
+
+def test_a_step_that_fails_and_was_never_awaited_blocks_its_flow(client):
+    @pay
+    async def flow(key, run):
+        run.step("book", fails(hapax.NothingHappened("down")))
+
+    with pytest.raises(hapax.InFlight, match="nothing has awaited it"):
+        asyncio.run(flow("k"))
+    assert record(client, "k")["flow"]["blocked"]
