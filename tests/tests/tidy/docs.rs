@@ -260,7 +260,8 @@ fn the_reference_has_every_metric_of_the_source_and_of_the_manual() {
                 .iter()
                 .any(|end| name.strip_suffix(end).is_some_and(|it| known.contains(it)))
         };
-        let unknown = metrics(&source.text).into_iter().filter(|name| !is_known(name));
+        let is_table = |name: &&str| *name == "hapax_steps";
+        let unknown = metrics(&source.text).into_iter().filter(|name| !is_known(name) && !is_table(name));
         breaches.extend(unknown.map(|name| format!("{}: {name}", source.path)));
     }
     all_keep("reference/metrics.md has every metric that the server or a page names", &breaches);
