@@ -2,6 +2,7 @@ package hapax
 
 import (
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"hapax/internal/doubt"
@@ -71,7 +72,8 @@ type Error struct {
 	// for another key, what is true of the inner key must not pass for the state of the outer one.
 	Cause error
 
-	refusedIn *FlowRun // for the refusal of a step
+	refusedIn *FlowRun     // for the refusal of a step
+	matched   *atomic.Bool // for the refusal or failure of a step: errors.Is has named its kind
 }
 
 func (e *Error) Error() string {
@@ -87,7 +89,11 @@ func (e *Error) Error() string {
 
 // Is reports whether target is the kind of e, such as [ErrInDoubt].
 func (e *Error) Is(target error) bool {
-	return target != nil && kinds[e.Reply] == target
+	is := target != nil && kinds[e.Reply] == target
+	if is && e.matched != nil {
+		e.matched.Store(true)
+	}
+	return is
 }
 
 // Reject returns the error with which work refuses for good, as for a declined card. Every caller then gets [ErrRejected]

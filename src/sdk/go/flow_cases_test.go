@@ -79,7 +79,7 @@ func (r *flowRunner) attempt(attempt flowAttempt) {
 			if err != nil && !step.Catch {
 				return nil, err
 			}
-			if err != nil {
+			if errors.Is(err, hapax.ErrRejected) || errors.Is(err, hapax.ErrTryAgain) || err != nil {
 				value = "caught"
 			}
 			values = append(values, value)

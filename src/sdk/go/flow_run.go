@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"hapax/internal/crash"
@@ -17,7 +18,8 @@ import (
 // A FlowRun is one attempt at a [Flow], and has its steps. They run one after another: a second one at the same time blocks the flow.
 //
 // The function may handle two errors of a step and go on, and every later attempt then gets the same: [ErrRejected], and
-// [ErrTryAgain], which says that the step had no effect. After any other, no further step runs and the flow does not complete.
+// [ErrTryAgain], which says that the step had no effect. It must match them with [errors.Is] first: going on past an ignored one
+// blocks the flow. After any other, no further step runs and the flow does not complete.
 type FlowRun struct {
 	execution execution
 	held      *lease.Lease
@@ -36,10 +38,11 @@ type FlowRun struct {
 	lastRun    struct{ name, key string } // the last step that this attempt ran
 
 	mu      sync.Mutex
-	stop    error // why this attempt cannot go on; each further step returns it
-	blocked bool  // the same code would stop here again
-	dropped bool  // the claim needs no further call
-	closed  bool  // the function has ended
+	failed  *Error // of the last step that failed or was refused
+	stop    error  // why this attempt cannot go on; each further step returns it
+	blocked bool   // the same code would stop here again
+	dropped bool   // the claim needs no further call
+	closed  bool   // the function has ended
 }
 
 // Address returns the tenant, the operation and the key.
@@ -115,8 +118,27 @@ func (r *FlowRun) reach(place string) error {
 	return nil
 }
 
+// noteFailure keeps the error of a step, past which the function may go only on purpose.
+func (r *FlowRun) noteFailure(e *Error) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	e.matched, r.failed = new(atomic.Bool), e
+	return e
+}
+
+// refuseIgnored blocks a flow that goes on past an ignored error. It would end without that step, and every retry too (F8).
+func (r *FlowRun) refuseIgnored() {
+	r.mu.Lock()
+	failed := r.failed
+	r.mu.Unlock()
+	if failed != nil && !failed.matched.Load() {
+		r.block(invalid("the flow ignores an error: return it, or match it with errors.Is to go on: "+failed.Detail, nil))
+	}
+}
+
 // takeTurn returns nil if a step may begin. The caller must then unlock r.turn.
 func (r *FlowRun) takeTurn(name string) error {
+	r.refuseIgnored()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -143,6 +165,7 @@ func (r *FlowRun) close() {
 // succeed ends the attempt of a function that returned a result.
 func (r *FlowRun) succeed(success completion) error {
 	r.close()
+	r.refuseIgnored()
 	return r.complete(success, false, nil)
 }
 

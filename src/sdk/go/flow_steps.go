@@ -232,12 +232,13 @@ func (r *FlowRun) outcome(s step, stored *wire.Reply, cause error) (*Result, err
 		return result, nil
 	}
 	detail := fmt.Sprintf("the step %s was refused", s.name)
-	return nil, &Error{Reply: "rejected", Detail: detail, Outcome: OutcomeRejected, Result: result, Cause: cause, refusedIn: r}
+	refusal := &Error{Reply: "rejected", Detail: detail, Outcome: OutcomeRejected, Result: result, Cause: cause, refusedIn: r}
+	return nil, r.noteFailure(refusal)
 }
 
 func (r *FlowRun) nothingHappened(s step, reason string, cause error) error {
 	r.cause = fmt.Sprintf("the step %s has failed: %s", s.name, reason)
-	return &Error{Reply: "try_again", Detail: r.cause, Cause: cause}
+	return r.noteFailure(&Error{Reply: "try_again", Detail: r.cause, Cause: cause})
 }
 
 func (r *FlowRun) noteStep(s step, end *wire.End) {

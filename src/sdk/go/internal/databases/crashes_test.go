@@ -35,12 +35,15 @@ func newShop(l *ledger) *shop {
 		return &key, nil
 	}
 	s.flow = hapax.NewFlow(l.client, "pay", func(ctx context.Context, run *hapax.FlowRun, o order) (string, error) {
-		// It ignores every error, and no step may run after a crash all the same.
+		// It ignores these errors, and no step may run after a crash all the same.
 		l.step(ctx, run, "row", book("row "+o.ID))
 		run.Step(ctx, "psp", calling(s.charges), hapax.RepeatWithin(time.Hour))
 		run.Read(ctx, "price", func(context.Context) (int, error) { return 5, nil })
 		run.Step(ctx, "refund", calling(s.refunds), hapax.Lookup(time.Hour, findRefund))
-		l.step(ctx, run, "refused", bookThen("refused", func(tx) error { return hapax.Reject("no") }))
+		_, err := l.step(ctx, run, "refused", bookThen("refused", func(tx) error { return hapax.Reject("no") }))
+		if !errors.Is(err, hapax.ErrRejected) {
+			return "", err
+		}
 		return run.Step(ctx, "mail", func(context.Context, string) (string, error) { s.mails++; return "sent", nil })
 	}, hapax.Lease(time.Minute))
 	return s
