@@ -109,13 +109,17 @@ pub(in crate::ingress::http) struct WithStepKey {
 }
 
 impl WithStepKey {
-    /// What is needed of a claim to make it, since the claim itself is sent on.
+    /// What is needed of a claim or a step to make it, since the call itself is sent on.
     pub(in crate::ingress::http) fn subject(ask: &Ask) -> Option<(Address, Option<u64>)> {
-        let Ask::Claim(claim) = ask else { return None };
-        Some((claim.address.clone(), claim.revision.map(|it| it.number())))
+        match ask {
+            Ask::Claim(claim) => Some((claim.address.clone(), claim.revision.map(|it| it.number()))),
+            // A step gets no grant, and a doubt has its own revision.
+            Ask::Step(step) => Some((step.address.clone(), None)),
+            _ => None,
+        }
     }
 
-    /// That of the reply to a claim of this address and revision.
+    /// That of the reply to a call for this address and revision.
     pub(in crate::ingress::http) fn of(subject: Option<&(Address, Option<u64>)>, reply: &Reply) -> Self {
         let key = subject.and_then(|(address, revision)| match reply {
             Reply::Granted(_) => Some(StepKey::of(address, *revision, "")),

@@ -1,12 +1,14 @@
 //! What each reply becomes over HTTP.
 
+use super::super::strict_json::Members;
 use super::*;
+use hapax_core::flow::{StepKey, Stopped};
 use hapax_core::outcome::{Metadata, OutcomeClass};
 use hapax_core::reply::{
     CompletedReply, Ended, Granted, InDoubtReply, InFlight, Mismatch, Renewed, Replayed, SpentReply,
 };
 use hapax_core::view::{Page, View};
-use hapax_core::{Answer, Blob, LogTime, Reply, StateKind, Token};
+use hapax_core::{Answer, Blob, LogTime, Nonce, Reason, Reply, StateKind, StepName, Token};
 use serde_json::{Value, json};
 use status_codes::{KINDS, render};
 
@@ -167,5 +169,22 @@ fn a_result_is_json_only_where_it_says_so_and_is() {
         (&deep, Some("application/json")),
     ] {
         assert_eq!(shown(result, content_type).1, "utf-8", "{result} {content_type:?}");
+    }
+}
+
+#[test]
+fn a_doubt_that_answers_a_step_has_the_key_of_the_step_in_doubt() {
+    let body = r#"{"operation":"pay","key":"k","token":"7","position":1,"begin":{"name":"mail"}}"#;
+    let draw = || Nonce::try_from([7; 16]).unwrap();
+    let ask = Verb::Step.read(Members::read(body, "the body").unwrap(), &draw, 1).unwrap().request.ask;
+    let Reply::InDoubt(doubt) = in_doubt() else { unreachable!() };
+    let step = Some(StepName::new("charge").unwrap());
+    let flow = Some(Box::new(Stopped { step, cause: Reason::cut("it timed out"), is_blocked: false }));
+
+    for revision in [None, Some(3)] {
+        let reply = Reply::InDoubt(InDoubtReply { revision, flow: flow.clone(), ..doubt.clone() });
+        let added = WithStepKey::of(WithStepKey::subject(&ask).as_ref(), &reply);
+        let key = StepKey::of(ask.address().unwrap(), revision, "charge");
+        assert_eq!(json!(added), json!({"step_key": key.to_string()}));
     }
 }
