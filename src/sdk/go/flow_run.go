@@ -254,8 +254,5 @@ func (r *FlowRun) reasonFor(stop, own error) string {
 func (r *FlowRun) unfinishedBy(refusal, cause error) error {
 	e := exported(r.execution.address, refusal).(*Error)
 	e.Cause = cause
-	if e.Doubt != nil && e.Doubt.Step == r.lastRun.name { // Unlike the reply to a claim, this one has no key.
-		e.Doubt.StepKey = cmp.Or(e.Doubt.StepKey, r.lastRun.key)
-	}
 	return e
 }
