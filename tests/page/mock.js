@@ -53,6 +53,10 @@ export function day(changes = {}) {
   };
 }
 
+export function flows(changes = {}) {
+  return { unfinished: 0, blocked: 0, overdue: 0, oldest_age_ms: 0, unknown_shards: 0, ...changes };
+}
+
 export function healthy(changes = {}) {
   const operation = (name, rate) => ({
     operation: name, claims_per_second: rate, stopped: 0.031, errors: 0, p99_ms: 4,
@@ -68,7 +72,7 @@ export function healthy(changes = {}) {
   });
   return {
     node: "node-1", condition: "healthy", reasons: [], claims_per_second: 1240, day: day(), in_doubt: 0, doubts: [],
-    alarms: [], operations: [operation("payments.charge", 980), operation("emails.receipt", 260)],
+    flows: flows(), alarms: [], operations: [operation("payments.charge", 980), operation("emails.receipt", 260)],
     pairs: [pair("acme"), pair("acme/noisy")], nodes: NODES.map(node), shards: NODES.map(shard), missing: [], ...changes,
   };
 }
@@ -91,6 +95,7 @@ export function degraded() {
 /** The last shard has no leader. */
 export function down() {
   const state = { ...degraded(), condition: "down", reasons: ["shard 2 has no leader"], in_doubt: 0, doubts: [] };
+  state.flows.unknown_shards = 1;
   Object.assign(state.shards[2], { leader: null, records: null, lag: null, in_doubt: null });
   state.shards[2].replicas[0].role = "candidate";
   return state;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { until } from "./browser.js";
-import { alarm, day, degraded, down, empty, healthy, pair, route } from "./mock.js";
+import { alarm, day, degraded, down, empty, flows, healthy, pair, route } from "./mock.js";
 
 const always = (state) => () => ({ state });
 const iconOf = (tab) => tab.page.$eval("#icon", (link) => link.href);
@@ -41,6 +41,29 @@ export const tests = {
   async "claims in doubt without their tenants are not shown as none"(open) {
     const { tab } = await open(always(healthy({ in_doubt: 2, doubts: [] })));
     await tab.shows("#doubts", /their tenants are not known/);
+  },
+
+  async "unfinished flows are counted, and those of a shard that has not reported are not shown as none"(open) {
+    const { tab, mock } = await open(always(healthy()));
+    await tab.shows("#nodes", /node-1/);
+    assert.deepEqual(await tab.texts("#flows"), []);
+
+    mock.answer = always(healthy({ flows: flows({ unfinished: 1204, blocked: 2, oldest_age_ms: 1_020_000 }) }));
+    await tab.shows("#flows .value", /^1,204\n2\n0\n17m$/);
+    assert.deepEqual(await tab.texts("#flows .toned"), ["2"]);
+    assert.equal(await tab.text("#flows .command code"), "hapax list --all --unfinished");
+    await tab.assertAccessible();
+    await tab.assertFits(320);
+
+    mock.answer = always(healthy({ flows: flows({ unfinished: 3, overdue: 1, oldest_age_ms: 90_000, unknown_shards: 2 }) }));
+    await tab.shows("#flows .value", /^at least 3\n–\nat least 1\nat least 1m$/);
+    assert.match(await tab.text("#flows .heading"), /2 shards have not reported/);
+
+    mock.answer = always(down());
+    await tab.shows("#flows", /^Unfinished flowsnot known: 1 shard has not reported$/);
+    mock.answer = always(healthy({ flows: undefined }));
+    await tab.shows("#flows", /^Unfinished flowsnot known: 3 shards have not reported$/);
+    assert.deepEqual(tab.complaints, []);
   },
 
   async "claims out of order have columns only while there are any"(open) {

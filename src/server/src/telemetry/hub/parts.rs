@@ -10,9 +10,12 @@ use crate::telemetry::report::{
 use crate::telemetry::traffic::TrafficReport;
 use crate::text::values;
 use hapax_cluster::node::{Node, Readiness};
-use hapax_core::{Address, Blob, ErrorCode, Key, Operation, Refusal, Tenant};
+use hapax_core::{Address, Blob, ErrorCode, Key, META_SHARD, Operation, Refusal, Tenant};
 use hapax_host::env;
 use hapax_raft::base::routes::RouteCount;
+use hapax_raft::shard::replica::Replica;
+use hapax_raft::status::{GroupStats, group_stats};
+use hapax_wire::status::ShardRole;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -65,7 +68,36 @@ pub(crate) struct StatePart {
     pub(crate) balances: Option<Balances>,
     #[serde(default)]
     pub(crate) undated: Vec<UndatedRow>,
+    /// One for each data shard that it leads, also without any flows: a shard that is missing here is unknown.
+    #[serde(default)]
+    pub(crate) flows: Vec<ShardFlows>,
     pub(crate) is_cut: bool,
+}
+
+/// The unfinished flows of one shard, as [`Flows`](crate::telemetry::report::Flows) counts them.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct ShardFlows {
+    pub(crate) shard: u32,
+    pub(crate) unfinished: u64,
+    pub(crate) blocked: u64,
+    pub(crate) overdue: u64,
+    pub(crate) oldest_ms: u64,
+}
+
+/// The unfinished flows of each data shard that a node leads.
+fn flows(node: &Node) -> Vec<ShardFlows> {
+    let of_led = |replica: Arc<Replica>| {
+        replica.state().lead()?;
+        let GroupStats { status, flows, .. } = group_stats(node.context(), &replica);
+        (status.role == ShardRole::Leader && status.shard != META_SHARD).then_some(ShardFlows {
+            shard: status.shard,
+            unfinished: flows.unfinished,
+            blocked: flows.blocked,
+            overdue: flows.overdue,
+            oldest_ms: flows.oldest_ms,
+        })
+    };
+    node.replicas().running().into_iter().filter_map(of_led).collect()
 }
 
 /// The grants that a node has made under each route.
@@ -206,6 +238,7 @@ impl Hub {
             traffic: self.traffic.report(now),
             heavy: self.alarms.heavy(now),
             doubts: self.doubts.read(node).iter().take(DOUBTS_MAX).cloned().collect(),
+            flows: flows(node),
             alarms,
             splits: splits::rows(node),
             balances: Some(self.balances(node, None)),

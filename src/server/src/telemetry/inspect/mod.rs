@@ -15,6 +15,7 @@ mod tests;
 pub use gaps::{describe_gap, gap_reason};
 pub use question::{Target, check, parse, region_address, target};
 pub use routes::{Trouble, TroubleKind, route_reasons, troubles};
+pub use state::flow_reason;
 
 use crate::telemetry::hub::parts::{Ask, StatePart};
 use crate::telemetry::hub::peers::{self, Absence};

@@ -7,8 +7,8 @@ use super::reports::was_cut;
 use crate::telemetry::hub::parts::{DOUBTS_MAX, StatePart};
 use crate::telemetry::hub::peers::Absence;
 use crate::telemetry::report::{
-    ClusterState, Condition, Doubts, HeavyKey, Missing, NodeRow, NodeState, Pair, ReplicaRow, ShardRow,
-    SplitRow, Top,
+    ClusterState, Condition, Doubts, Flows, HeavyKey, Missing, NodeRow, NodeState, Pair, ReplicaRow,
+    ShardRow, SplitRow, Top,
 };
 use crate::telemetry::{anomaly, balance, traffic};
 use hapax_core::META_SHARD;
@@ -22,6 +22,8 @@ use std::collections::BTreeMap;
 const PAIRS_MAX: usize = 20;
 /// The busiest keys in the top.
 const KEYS_MAX: usize = 50;
+/// An unfinished flow of this age needs attention, as in the alert `HapaxFlowOld`.
+const FLOW_AGE_MAX_MS: u64 = 3_600_000;
 
 /// What one node has said.
 pub(super) struct Heard {
@@ -56,7 +58,6 @@ pub(super) fn merge(map: &Map, heard: &[Heard], me: String, at_ms: u64) -> (Clus
     let traffic = traffic::merge(&reports, &heavy);
     let missing: Vec<Missing> = nodes.iter().filter_map(|(node, heard)| missing(node, heard)).collect();
     let roles = heard.iter().flat_map(Heard::replicas).map(|it| ((it.shard, it.replica), it.role)).collect();
-    let rows = map.rows.iter().filter(|row| row.shard != META_SHARD && map.unopened(row.shard).is_none());
     let balances = heard.iter().map(|it| it.part.as_ref().ok()?.balances.as_ref());
     let balances = balances.clone().any(|it| it.is_some()).then(|| balance::merge(balances));
     let mut state = ClusterState {
@@ -70,11 +71,12 @@ pub(super) fn merge(map: &Map, heard: &[Heard], me: String, at_ms: u64) -> (Clus
         day: traffic.day,
         in_doubt: leaders.values().map(|(_, it)| it.in_doubt).sum(),
         doubts: doubts(&nodes, &leaders),
+        flows: Some(flows(map, &nodes, &leaders)),
         alarms: anomaly::merge(parts().flat_map(|it| it.alarms.clone()).collect()),
         operations: traffic.operations,
         pairs: traffic.pairs.iter().take(PAIRS_MAX).cloned().collect(),
         nodes: nodes.iter().map(|(node, heard)| node_row(node, heard, &leaders)).collect(),
-        shards: rows.map(|row| shard_row(row, &nodes, &roles, &leaders)).collect(),
+        shards: serving(map).map(|row| shard_row(row, &nodes, &roles, &leaders)).collect(),
         splits: splits(map, &nodes, &leaders),
         missing: missing.clone(),
         regions: None,
@@ -85,6 +87,11 @@ pub(super) fn merge(map: &Map, heard: &[Heard], me: String, at_ms: u64) -> (Clus
     (state.condition, state.reasons) = judge(&state, &nodes);
     let keys = keys(heavy.into_iter().flat_map(|it| it.keys));
     (state, Top { at_ms, pairs: traffic.pairs, keys, balances, missing })
+}
+
+/// The data shards that serve.
+fn serving(map: &Map) -> impl Iterator<Item = &Row> {
+    map.rows.iter().filter(|row| row.shard != META_SHARD && map.unopened(row.shard).is_none())
 }
 
 fn leaders<'a>(nodes: &Nodes<'a>) -> Leaders<'a> {
@@ -151,6 +158,42 @@ fn doubts(nodes: &Nodes<'_>, leaders: &Leaders<'_>) -> Vec<Doubts> {
     doubts.sort_by_key(|it| Reverse(it.oldest_age_ms));
     doubts.truncate(DOUBTS_MAX);
     doubts
+}
+
+fn flows(map: &Map, nodes: &Nodes<'_>, leaders: &Leaders<'_>) -> Flows {
+    let reported = |shard: u32| {
+        let (_, leader) = nodes.iter().find(|(node, _)| leads(leaders, node.id, shard))?;
+        leader.part.as_ref().ok()?.flows.iter().find(|it| it.shard == shard)
+    };
+
+    let mut sum = Flows::default();
+    for row in serving(map) {
+        let Some(flows) = reported(row.shard) else {
+            sum.unknown_shards += 1;
+            continue;
+        };
+        sum.unfinished += flows.unfinished;
+        sum.blocked += flows.blocked;
+        sum.overdue += flows.overdue;
+        sum.oldest_age_ms = sum.oldest_age_ms.max(flows.oldest_ms);
+    }
+    sum
+}
+
+/// Why the unfinished flows make a cluster degraded, if they do. A young one that a worker will finish does not.
+#[must_use]
+pub fn flow_reason(state: &ClusterState) -> Option<String> {
+    let Flows { unfinished, blocked, overdue, oldest_age_ms, .. } = state.flows?;
+    let troubles = [
+        (blocked > 0).then(|| format!(", {blocked} blocked")),
+        (overdue > 0).then(|| format!(", {overdue} without a worker")),
+        (oldest_age_ms >= FLOW_AGE_MAX_MS).then(|| format!(", the oldest for {}", age(oldest_age_ms))),
+    ];
+    let troubles: String = troubles.into_iter().flatten().collect();
+
+    let noun = if unfinished == 1 { "flow" } else { "flows" };
+    (!troubles.is_empty())
+        .then(|| format!("{unfinished} unfinished {noun}{troubles} (hapax list --all --unfinished)"))
 }
 
 /// The busiest keys. Two nodes have the same one after a change of leader.
@@ -245,6 +288,7 @@ fn judge(state: &ClusterState, nodes: &Nodes<'_>) -> (Condition, Vec<String>) {
         (claims, None) => Some(format!("{claims} claims in doubt")),
         (claims, Some(age)) => Some(format!("{claims} claims in doubt, the oldest for {age}")),
     });
+    reasons.extend(flow_reason(state));
     reasons.extend(match state.alarms.len() {
         0 => None,
         1 => Some("1 active alarm".to_owned()),

@@ -1,9 +1,10 @@
 use super::state::{Heard, merge};
 use super::*;
 use crate::telemetry::hub::PairDoubts;
-use crate::telemetry::hub::parts::AlarmsPart;
+use crate::telemetry::hub::parts::{AlarmsPart, ShardFlows};
 use crate::telemetry::report::{
-    Alarm, AlarmKind, Anomalies, AnswerLine, Condition, Example, HeavyKey, NodeState, ShownKey, Unit, Watched,
+    Alarm, AlarmKind, Anomalies, AnswerLine, Condition, Example, Flows, HeavyKey, NodeState, ShownKey, Unit,
+    Watched,
 };
 use hapax_core::ErrorCode;
 use hapax_raft::status::stopped;
@@ -46,6 +47,12 @@ fn heard(node: u64, led: &[(u32, u64, u64)]) -> Heard {
     let shards = led.iter().filter(|it| it.2 > 0).map(|it| (it.0, it.2, 7, 17 * 60_000 + u64::from(it.0)));
     let doubts = vec![PairDoubts { pair: pair("acme"), shards: shards.collect() }];
     Heard { status: Some(status), part: Ok(StatePart { doubts, ..StatePart::default() }) }
+}
+
+/// A node that leads these shards in this term.
+fn with_flows(node: u64, term: u64, flows: &[ShardFlows]) -> Heard {
+    let led: Vec<_> = flows.iter().map(|it| (it.shard, term, 0)).collect();
+    Heard { part: Ok(StatePart { flows: flows.to_vec(), ..StatePart::default() }), ..heard(node, &led) }
 }
 
 fn silent() -> Heard {
@@ -140,6 +147,48 @@ fn a_node_that_does_not_report_still_leads_its_shards() {
     let state = state_of(&[heard(1, &[(0, 1, 0)]), refusing, heard(3, &[])]);
     assert_eq!((state.condition, state.nodes[1].state), (Condition::Degraded, NodeState::NotReady));
     assert_eq!((state.missing[0].node.as_str(), state.reasons[1].as_str()), ("node-2", "4 claims in doubt"));
+}
+
+#[test]
+fn flows_are_summed_over_the_latest_leaders() {
+    let first = ShardFlows { shard: 0, unfinished: 5, blocked: 1, overdue: 2, oldest_ms: 9_000 };
+    let second = ShardFlows { shard: 1, unfinished: 4, blocked: 2, overdue: 0, oldest_ms: 7_000 };
+    let stale = ShardFlows { unfinished: 90, oldest_ms: 90_000, ..second };
+    let state = state_of(&[with_flows(1, 1, &[first, stale]), with_flows(2, 2, &[second]), heard(3, &[])]);
+    let sum = Flows { unfinished: 9, blocked: 3, overdue: 2, oldest_age_ms: 9_000, unknown_shards: 0 };
+    assert_eq!(state.flows, Some(sum));
+}
+
+#[test]
+fn only_a_flow_that_is_blocked_overdue_or_old_makes_a_cluster_degraded() {
+    let young = ShardFlows { shard: 0, unfinished: 3, blocked: 0, overdue: 0, oldest_ms: 3_599_999 };
+    let judged = |flows| {
+        let state = state_of(&[with_flows(1, 1, &[flows]), heard(2, &[(1, 1, 0)]), heard(3, &[])]);
+        (state.condition, state.reasons)
+    };
+    assert_eq!(judged(young), (Condition::Healthy, Vec::new()));
+
+    for (flows, reason) in [
+        (ShardFlows { blocked: 1, ..young }, "3 unfinished flows, 1 blocked"),
+        (ShardFlows { blocked: 1, overdue: 2, ..young }, "3 unfinished flows, 1 blocked, 2 without a worker"),
+        (ShardFlows { unfinished: 1, overdue: 1, ..young }, "1 unfinished flow, 1 without a worker"),
+        (ShardFlows { oldest_ms: 3_600_000, ..young }, "3 unfinished flows, the oldest for 1h"),
+    ] {
+        let reason = format!("{reason} (hapax list --all --unfinished)");
+        assert_eq!(judged(flows), (Condition::Degraded, vec![reason]));
+    }
+}
+
+#[test]
+fn the_flows_of_a_shard_that_did_not_report_them_are_unknown() {
+    let mut released = serde_json::to_value(StatePart::default()).unwrap();
+    released.as_object_mut().unwrap().remove("flows").unwrap();
+    let released = Heard { part: Ok(serde_json::from_value(released).unwrap()), ..heard(2, &[(1, 1, 0)]) };
+    let refusing = Heard { part: Err(Absence::Refused("busy".to_owned())), ..heard(2, &[(1, 1, 0)]) };
+    for other in [released, refusing, silent()] {
+        let state = state_of(&[with_flows(1, 1, &[ShardFlows::default()]), other, heard(3, &[])]);
+        assert_eq!(state.flows, Some(Flows { unknown_shards: 1, ..Flows::default() }));
+    }
 }
 
 #[test]

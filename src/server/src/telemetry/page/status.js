@@ -45,30 +45,32 @@ function notices({ condition, reasons, missing }) {
   ];
 }
 
+/** Of a figure that lacks a part, only a lower bound is known. */
+function sum(number, isWhole, format = count) {
+  if (isWhole) return format(number);
+  return number === 0 ? DASH : [el("small", { class: "soft" }, "at least "), format(number)];
+}
+
+const alerting = (number) => (number > 0 ? "toned warn" : "");
+
 function figures(state) {
   const { day, doubts } = state;
   const counted = state.at_ms - day.since_ms;
   const period = soft(counted >= 23 * 3600000 ? " in 24 h" : ` in ${age(counted)}`);
-  // Of a sum that lacks a part, only a lower bound is known.
-  const sum = (number, isWhole) => {
-    if (isWhole) return count(number);
-    return number === 0 ? DASH : [el("small", { class: "soft" }, "at least "), count(number)];
-  };
   const isWhole = state.missing.length === 0;
   const [amounts, more] = limited("amounts", day.protected, 3);
   const worth = amounts.length === 0 ? sum(0, isWhole) : [el("ul", {}, amounts.map((it) => el("li", {}, money(it)))), more];
   const isLong = amounts.length > 1 || amounts.some((it) => it.minor_units.length > 8);
   const worthAbout = isWhole ? "kept from moving twice" : "or more, kept from moving twice";
   const oldest = doubts.length > 0 && el("a", { href: "#doubts" }, `the oldest for ${age(doubts[0].oldest_age_ms)}`);
-  const alert = (number) => (number > 0 ? "toned warn" : "");
   return el("section", { id: "figures", "data-key": "figures", "aria-label": "Key figures" },
     el("dl", { class: "card figures" },
       keyFigure(["Stopped", period], "", sum(day.duplicates_stopped, isWhole), `duplicates, of ${plural(day.claims, "claim")}`),
       keyFigure(["Protected", period.cloneNode(true)], isLong ? "several" : "", worth,
         amounts.length === 0 ? "the value of stopped duplicates" : worthAbout),
-      keyFigure(["Left unclear", period.cloneNode(true)], alert(day.unclear_calls), sum(day.unclear_calls, isWhole),
+      keyFigure(["Left unclear", period.cloneNode(true)], alerting(day.unclear_calls), sum(day.unclear_calls, isWhole),
         "calls whose effect is unknown"),
-      keyFigure(["In doubt", soft(" now")], alert(state.in_doubt), sum(state.in_doubt, areDoubtsKnown(state)),
+      keyFigure(["In doubt", soft(" now")], alerting(state.in_doubt), sum(state.in_doubt, areDoubtsKnown(state)),
         oldest ? [state.in_doubt === 1 ? "claim, " : "claims, ", oldest] : "claims that need a decision")));
 }
 
@@ -208,6 +210,22 @@ function inDoubt(state) {
     ]));
 }
 
+/** Only a cluster that has unfinished flows, or may have some, has this section. */
+function unfinishedFlows(state) {
+  const flows = state.flows ?? { unfinished: 0, unknown_shards: state.shards.length };
+  const isWhole = flows.unknown_shards === 0;
+  const unreported = `${plural(flows.unknown_shards, "shard")} ${flows.unknown_shards === 1 ? "has" : "have"} not reported`;
+  if (flows.unfinished === 0) return isWhole ? null : section("flows", "Unfinished flows", `not known: ${unreported}`);
+
+  return section("flows", "Unfinished flows", ["a worker finishes them, unless they are blocked", !isWhole && `; ${unreported}`],
+    el("dl", { class: "card figures" },
+      keyFigure("Unfinished", "", sum(flows.unfinished, isWhole), "begun, and not running now"),
+      keyFigure("Blocked", alerting(flows.blocked), sum(flows.blocked, isWhole), "need new code or a decision"),
+      keyFigure("Without a worker", alerting(flows.overdue), sum(flows.overdue, isWhole), "due for over a minute"),
+      keyFigure("Oldest", "", sum(flows.oldest_age_ms, isWhole, age), "since it began")),
+    el("div", { class: "more" }, command("hapax list --all --unfinished")));
+}
+
 function shards(state) {
   const isAbsent = ({ role }) => role === null || role === "stopped";
   const urgency = (shard) => (shard.leader === null ? 2 : Number(shard.replicas.some(isAbsent)));
@@ -263,7 +281,7 @@ function viewOf(state) {
   commandOptions = /^[\w.:[\]-]+$/.test(state.client_addr ?? "") ? `--cluster ${state.client_addr.replace(/^\[.*/, "'$&'")}` : "";
   const lead = notices(state).filter(Boolean);
   return el("div", {}, lead.length > 0 && el("div", { class: "notices", "data-key": "notices" }, lead),
-    [figures, gaps, alarms, routes, balance, operations, nodes, tenants, inDoubt, splits, shards].map((part) => part(state)));
+    [figures, gaps, alarms, routes, balance, operations, nodes, tenants, inDoubt, unfinishedFlows, splits, shards].map((part) => part(state)));
 }
 
 function summaryOf(state) {

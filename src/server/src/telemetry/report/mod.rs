@@ -18,7 +18,9 @@ pub use answers::{AnswerLine, Explanation, Lines, Reach, WatchFilter, Watched};
 pub use balance::{BalanceRow, Balances, Counts, Group, RunningClaim, TenantReport};
 pub use inbox::{DoubtRange, InboxRanges};
 pub use regions::{ConflictPage, ConflictRow, RegionQuestion, RunRow};
-pub use state::{ClusterState, Condition, NodeRow, NodeState, ReplicaRow, ShardRow, SplitRow, UndatedRow};
+pub use state::{
+    ClusterState, Condition, Flows, NodeRow, NodeState, ReplicaRow, ShardRow, SplitRow, UndatedRow,
+};
 pub use traffic::{Amount, Day, Doubts, OperationRow, PairRow, Top};
 
 use hapax_core::Address;

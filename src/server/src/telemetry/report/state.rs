@@ -27,6 +27,9 @@ pub struct ClusterState {
     pub in_doubt: u64,
     /// Those of the 200 pairs with the oldest ones, the oldest first.
     pub doubts: Vec<Doubts>,
+    /// The unfinished flows; `None` from a node of a release that has no flows.
+    #[serde(default)]
+    pub flows: Option<Flows>,
     /// The active alarms, the newest first.
     pub alarms: Vec<Alarm>,
     /// The operations, the busiest first.
@@ -59,6 +62,21 @@ pub struct ClusterState {
     pub undated: Vec<UndatedRow>,
 }
 
+/// The flows that have begun and have no holder, in the shards whose leader reported them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Flows {
+    /// All of them.
+    pub unfinished: u64,
+    /// Those that the same code cannot finish, or that workers leave to an operator.
+    pub blocked: u64,
+    /// Those that no worker has taken within a minute of their time.
+    pub overdue: u64,
+    /// The age of the oldest, ms.
+    pub oldest_age_ms: u64,
+    /// The number of shards that are missing from these figures. Unless it is 0, they are lower bounds.
+    pub unknown_shards: u64,
+}
+
 /// The grants of a route since the nodes started.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UndatedRow {
@@ -74,7 +92,7 @@ pub struct UndatedRow {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Condition {
-    /// Every node is ready, every shard has a leader, no claim is in doubt, and no alarm is active.
+    /// Every node is ready, every shard has a leader, no claim is in doubt, no flow needs attention, and no alarm is active.
     Healthy,
     /// Every shard has a leader, but something needs attention.
     Degraded,
