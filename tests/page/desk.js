@@ -2,8 +2,10 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { appendFile, mkdir, mkdtemp, rm, readFile, readdir, writeFile } from "node:fs/promises";
+import { request } from "node:https";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { json } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { launch, until } from "./browser.js";
 import { startDemo } from "./demo.js";
@@ -41,6 +43,14 @@ export async function startDesk(program, parent) {
       const { token } = await call("claim", tenant, key, "--value", value, "--label", label);
       await call("renew", tenant, key, "--token", token, "--mark", "--checkpoint", join(dir, "checkpoint"));
       await call("release", tenant, key, "--token", token, "--unknown", "--reason", "the bank timed out");
+    },
+
+    /** Calls the HTTP API, which has the verbs of flows. */
+    async post(verb, body) {
+      const [ca, cert, key] = await Promise.all(["ca.crt", "own.crt", "own.key"].map((it) => readFile(join(pki, "dev", it))));
+      const options = { method: "POST", headers: { "content-type": "application/json" }, ca, cert, key };
+      const [response] = await once(request(`https://127.0.0.1:${cluster.base + 31}/v1/${verb}`, options).end(JSON.stringify(body)), "response");
+      return json(response);
     },
 
     async linkOf(user) {

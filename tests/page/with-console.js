@@ -18,6 +18,22 @@ const confirmIt = (tab) => tab.page.locator("#confirmation .primary").click();
 const settle = (tab, key) => tab.page.locator(`[aria-label="Settle ${key}"]`).click();
 const go = (tab, hash) => tab.page.evaluate((it) => (location.hash = it), hash);
 
+/** Leaves a flow whose step `charge` has succeeded, and whose step `mail` is in doubt. Returns a call that claims it again and reaches `mail`. */
+async function doubtOfStep(desk, key) {
+  const post = (verb, body) => desk.post(verb, { tenant: "globex", operation: "orders.place", key, ...body });
+  async function reachMail() {
+    const { token } = await post("claim", { flow: true, request: {} });
+    const { action } = await post("step", { token, position: 0, begin: { name: "charge", arguments: {} } });
+    const ended = action === "run" ? { result: "ch_1" } : undefined;
+    return { token, ...(await post("step", { token, position: 1, ended, begin: { name: "mail" } })) };
+  }
+
+  const { token, step_key: stepKey } = await reachMail();
+  const doubt = await post("step", { token, position: 2, release: { reason: "the mail server timed out" } });
+  assert.deepEqual([doubt.reply, doubt.unfinished.step, doubt.step_key], ["in_doubt", "mail", stepKey]);
+  return reachMail;
+}
+
 async function tabTo(tab, selector) {
   for (let presses = 0; !(await tab.page.evaluate((it) => document.activeElement.matches(it), selector)); presses++) {
     assert.ok(presses < 60, `the tab key does not reach ${selector}`);
@@ -176,6 +192,35 @@ export const tests = {
     await assertUsable(tab);
     assert.deepEqual(tab.complaints, []);
     assert.equal(new Set(tab.requests.map((it) => new URL(it).origin)).size, 1);
+  },
+
+  async "a verdict on a step of a flow holds for that step, and the flow goes on"({ tab, desk }) {
+    const [retrySent, retryUnsent] = [await doubtOfStep(desk, "sent"), await doubtOfStep(desk, "unsent")];
+    await go(tab, "doubts?tenant=globex");
+    await tab.page.locator("[data-do=reload]").click();
+    await tab.shows(".inbox", /only its step mail is in doubt: the mail server timed out/);
+
+    await settle(tab, "sent");
+    await tab.shows("#verdict", /sent · globex · orders\.place · step mail/);
+    await assertUsable(tab);
+    await review(tab, "happened", '{"message":7}');
+    await tab.shows("#confirmation", /flow.* goes on.*step mail/);
+    await assertUsable(tab);
+    await confirmIt(tab);
+    await tab.shows("#outcome", /Settled: sent/);
+
+    await settle(tab, "unsent");
+    await review(tab, "nothing_happened");
+    await confirmIt(tab);
+    await tab.shows("#outcome", /Settled: unsent/);
+    await tab.page.click("#outcome a");
+    await tab.shows("#record", /Stepscharge: success, mail: nothing happened/);
+
+    await until("both flows in the state", async () => JSON.parse(await desk.run("--json", "status")).state.flows.unfinished === 2);
+    const { action, result } = await retrySent();
+    assert.deepEqual([action, result], ["replay", { message: 7 }]);
+    assert.equal((await retryUnsent()).action, "run");
+    assert.deepEqual(tab.complaints, []);
   },
 
   async "a cluster that is silent is said to be so"({ tab, desk }) {
