@@ -109,7 +109,7 @@ class Flow {
 
     /** @param {FlowRun} run */
     const argumentsFor = async (run) => {
-      if (run._grant.flow.has_arguments) return this.#restore(run);
+      if (run._grant.flow.has_arguments) return this.#restore(run, client);
       [run._arguments, run.caller] = [stored, caller];
       return this.#resume ? args : restoreArguments(stored, undefined);
     };
@@ -157,16 +157,17 @@ class Flow {
     return value;
   }
 
-  /** The stored arguments. With `comparer`, they must still be the flow's request. @param {FlowRun} run @param {Client} [comparer] */
-  async #restore(run, comparer) {
+  /** The stored arguments. They must still be the flow's request. @param {FlowRun} run @param {Client} client */
+  async #restore(run, client) {
     const { arguments: stored } = await run._call("step", { position: 0 });
     try {
       run.caller = stored.caller;
       const args = await restoreArguments(stored, this.#resume);
-      if (comparer && this.#key) {
+      if (this.#key) {
         // The same nonce gets the same grant again, unless the request differs.
-        const compared = { request: comparedOf(this.#request, undefined, args), fields: this.#options.fields };
-        await comparer.call("claim", this.operation, run.key, { ...run._claim, ...compared, nonce: run._nonce, mark: false });
+        const { fields, fingerprint } = this.#options;
+        const compared = { request: comparedOf(this.#request, undefined, args), fields, fingerprint, types: undefined };
+        await client.call("claim", this.operation, run.key, { ...run._claim, ...compared, nonce: run._nonce, mark: false });
       }
       return args;
     } catch (cause) {

@@ -40,6 +40,7 @@ test("resume stores an id, and arguments that have changed block the flow", asyn
   });
   await assert.rejects(pay({ ...order }), InFlight);
   order.amount = 6;
+  await assert.rejects(pay({ ...order, amount: 5 }), /another request now/);
   start(t, [pay]);
   assert.match(JSON.stringify(await until(async () => (await record()).flow.blocked && record())), /another request now/);
   order.amount = 5;

@@ -71,7 +71,7 @@ class Flow(Decorated):
         call = super()._prepare(args, kwargs)
         stored = self._arguments.store(args, kwargs)
         if self._has_key:
-            return Call(call.subject, call.work, {**call.options, "_flow": FlowCall(self._function, stored)})
+            return Call(call.subject, self._work((args, kwargs), None), {**call.options, "_flow": FlowCall(self._function, stored)})
 
         stored["caller"] = held.caller
         of_request = {"tenant": held.tenant, "fingerprint": held._grant["fingerprint"], "_flow": FlowCall(self._function, stored)}
@@ -90,24 +90,25 @@ class Flow(Decorated):
             return self._function(*all_args, **all_kwargs)
 
         async def restored_async(run: Run) -> Any:
-            return (await finish_async(call_with(run, *await apart(self._restore, run, given is None))))[0]
+            return (await finish_async(call_with(run, *await apart(self._restore, run))))[0]
 
         def work(run: Run) -> Any:
             run.caller = caller
             if given and not run._grant["flow"]["has_arguments"]:
                 return call_with(run, *given)
-            return restored_async(run) if self.is_async else call_with(run, *self._restore(run, given is None))
+            return restored_async(run) if self.is_async else call_with(run, *self._restore(run))
 
         vars(work)["__hapax_function__"] = self._function
         return work
 
-    def _restore(self, run: Run, must_compare: bool) -> tuple[tuple[Any, ...], dict[str, Any]]:
+    def _restore(self, run: Run) -> tuple[tuple[Any, ...], dict[str, Any]]:
+        """The stored arguments, which must still be the flow's request: `resume` may load other values than the first call had."""
         journal = run._journal
         stored = journal.stored_arguments()
         run.caller = stored.get("caller")
         try:
             args, kwargs = self._arguments.restore(stored, lambda it: journal._finish(it) if needs_loop(it) else finish(it))
-            if must_compare and self._has_key:
+            if self._has_key:
                 request = request_of(self._request_of(args, kwargs), fields := self._options.get("fields"))
                 claim = {name: it for name, it in run._claim.items() if name != "wait_ms"}
                 claim.update(request=request.form, types=request.claimed_types, fields=fields)

@@ -76,6 +76,43 @@ def test_resume_stores_less_and_an_order_that_has_changed_blocks_its_flow(client
         until("the flow to be blocked", lambda: record(client, "changed")["flow"]["blocked"])
 
 
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_retry_goes_on_with_the_arguments_of_the_first_call(is_async):
+    once = fails(OSError())
+
+    def pay(key, account, run):
+        run.step("first", lambda _: 1)
+        once()
+        return account
+
+    async def pay_async(key, account, run):
+        await run.step("first", lambda _: 1)
+        once()
+        return account
+
+    flow = hapax.flow("pay", key=lambda key, _: key, request=lambda key, _: key)(pay_async if is_async else pay)
+    call = (lambda *arguments: asyncio.run(flow(*arguments))) if is_async else flow
+    leave(call, "k", "first")
+    assert call("k", "second") == "first"
+
+
+def test_a_retry_does_not_go_on_with_an_order_that_has_changed():
+    orders, once = {"k": Order("k", Decimal(2))}, fails(OSError())
+
+    @hapax.flow("pay", key=lambda order: order.id, resume=(lambda order: order.id, lambda id: {"order": orders[id]}))
+    def flow(order, run):
+        run.step("first", lambda _: 1)
+        once()
+        return str(order.amount)
+
+    order = Order("k", Decimal(1))
+    leave(flow, order)
+    with pytest.raises(hapax.InFlight, match="another request now"):
+        flow(order)
+    orders["k"] = order
+    assert flow(order) == "1"
+
+
 def test_a_stop_lets_the_running_step_end_and_begins_no_other(client):
     effects, once, running = [], fails(OSError()), threading.Event()
 

@@ -132,7 +132,11 @@ public final class Flow<A, T> {
                     return body.run(argument, flow.steps(caller));
                 }
                 Reply first = storedArguments(lease);
-                return body.run(flow.restore(() -> arguments.restore(first)), flow.steps(first.text("caller").orElse(null)));
+                A restored = flow.restore(() -> arguments.restore(first));
+                if (settings.key != null) {
+                    flow.restore(() -> compare(attempt, once(attempt.address(), restored).members()));
+                }
+                return body.run(restored, flow.steps(first.text("caller").orElse(null)));
             });
         });
     }
@@ -171,7 +175,7 @@ public final class Flow<A, T> {
         return reply.object("arguments").orElse(new Reply(Map.of()));
     }
 
-    /** Repeats a worker's claim with the restored request. Throws {@link MismatchException} if that is another one. */
+    /** Repeats the attempt's claim with the restored request. Throws {@link MismatchException} if that is another one. */
     private Reply compare(Attempt<T> attempt, Map<String, Object> restored) {
         var members = new HashMap<>(attempt.claim());
         Stream.of("request", "fingerprint", "types", "fields").filter(restored::containsKey)

@@ -79,6 +79,7 @@ class WorkerTest extends WithFlows {
                     return order.cents();
                 });
         assertThrows(InFlightException.class, () -> flow.execute(new Order("m", "k", 5)));
+        assertThrows(InFlightException.class, () -> flow.execute(new Order("m", "k", 5)), "a retry");
         assertThrows(InFlightException.class, () -> flow.resume(row("k"), () -> false));
         assertTrue(isBlocked("k"));
 
