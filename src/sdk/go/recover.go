@@ -44,6 +44,9 @@ type Counts struct {
 	NotDue    int // not yet in doubt for long enough
 	Changed   int // resolved by another caller meanwhile
 	Failed    int // the lookup or the call failed; the log says why
+
+	// ReleasedKeys are those that Released counts. Their work has not happened, and nothing starts it again by itself.
+	ReleasedKeys []Doubt
 }
 
 // Reconcile does what [Recover] does for every key of an operation that is in doubt, in the tenant and those below it.
@@ -64,7 +67,7 @@ func Reconcile[T any](
 		return Counts{}, invalid("the result cannot be stored", err)
 	}
 	resolver := c.resolver(after, untyped(lookup), o.retention)
-	counts, err := resolver.Reconcile(ctx, cmp.Or(o.tenant, c.wire().Tenant()), operation)
+	counts, err := resolver.Reconcile(ctx, cmp.Or(o.tenant, c.wire().Tenant()), operation, func(d doubt.Doubt) Doubt { return Doubt(d) })
 	return Counts(counts), exported(wire.Address{}, err)
 }
 

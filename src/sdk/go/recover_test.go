@@ -97,7 +97,9 @@ func TestReconcile(t *testing.T) {
 	c := testkit.Client(t, hapax.Config{})
 	below := hapax.Tenant(record(t, c, "k").Tenant + "/eu")
 	find := doubts(t, c, below, hapax.Label("order"), hapax.Value("12.34EUR"))
+	asked := map[string]hapax.Doubt{}
 	lookup := func(ctx context.Context, d hapax.Doubt) (*any, error) {
+		asked[d.Key] = d
 		testkit.Equal(t, []any{d.Attempt, d.Label, d.Value}, []any{1, "order", "12.34EUR"})
 		testkit.Equal(t, d.ReleaseReason, "the work returned *errors.errorString")
 		return find(ctx, d)
@@ -110,6 +112,7 @@ func TestReconcile(t *testing.T) {
 
 	counts, err = hapax.Reconcile(bg, c, operation, 0, lookup)
 	testkit.Is(t, err, nil)
-	testkit.Equal(t, counts, hapax.Counts{Completed: 4, Released: 1, Unknown: 9, Changed: 1, Failed: 4})
+	released := []hapax.Doubt{asked["nothing"]}
+	testkit.Equal(t, counts, hapax.Counts{Completed: 4, Released: 1, Unknown: 9, Changed: 1, Failed: 4, ReleasedKeys: released})
 	checkFindings(t, c, below)
 }

@@ -20,9 +20,11 @@ const { doubtOf, find, isDue, resolve, resultStore, wasResolvedElsewhere } = req
  * @property {(result: any) => unknown} [encode] As for `execute`. With it, a Response is a result like any other.
  * @property {import("./middleware/route.cjs").Route} [route] How a Response is stored: `keep_headers`, `outcomes` and so on.
  */
+/** @typedef {"completed" | "released" | "unknown" | "not_due" | "changed" | "failed"} Resolution */
 /**
  * Numbers of keys. Those in `changed` were resolved by another caller meanwhile.
- * @typedef {Record<"completed" | "released" | "unknown" | "not_due" | "changed" | "failed", number>} Reconciled
+ * The work of `released_keys` has not happened, and nothing starts it again by itself. That property is not enumerable.
+ * @typedef {Record<Resolution, number> & { readonly released_keys: Doubt[] }} Reconciled
  */
 
 /**
@@ -41,24 +43,38 @@ async function reconcile(calls, operation, lookUp, options) {
   const store = (members, finding) => (isResponse(finding.result) && !encode ? asResponse : asResult)(members, finding);
 
   const counts = { completed: 0, released: 0, unknown: 0, not_due: 0, changed: 0, failed: 0 };
+  /** @type {Doubt[]} */
+  const released = [];
   for await (const row of calls.records({ tenant, operation, state: "in_doubt" })) {
-    if (row.flow?.form === "steps") counts.unknown += 1; // A verdict on a flow names its step.
-    else counts[isDue(row, after_ms) ? await reconcileRow(calls, row, lookUp, store) : "not_due"] += 1;
+    if (row.flow?.form === "steps") {
+      counts.unknown += 1; // A verdict on a flow names its step.
+      continue;
+    }
+    const resolution = isDue(row, after_ms) ? await reconcileRow(calls, row, lookUp, store) : "not_due";
+    counts[resolution] += 1;
+    if (resolution === "released") released.push(doubtOfRow(row));
   }
-  return counts;
+
+  // Programs log the counts, add them up and serialize them, and a doubt may hold a bigint.
+  return /** @type {Reconciled} */ (Object.defineProperty(counts, "released_keys", { value: released }));
+}
+
+/** @param {Answer} row @returns {Doubt} */
+function doubtOfRow(row) {
+  const notes = { label: row.label || undefined, value: row.value || undefined, releaseReason: row.release_reason || undefined };
+  return { ...doubtOf(row), ...notes };
 }
 
 /**
  * @param {Calls} calls @param {Answer} row @param {(doubt: Doubt) => unknown} lookUp @param {Store} store
- * @returns {Promise<keyof Reconciled>}
+ * @returns {Promise<Resolution>}
  */
 async function reconcileRow(calls, row, lookUp, store) {
   const { tenant, operation, key_encoding, token, since_ms } = row;
   const key = key_encoding === "base64" ? Buffer.from(row.key).toString("base64") : row.key;
-  const notes = { label: row.label || undefined, value: row.value || undefined, releaseReason: row.release_reason || undefined };
   let finding;
   try {
-    finding = await find(lookUp, { ...doubtOf(row), ...notes });
+    finding = await find(lookUp, doubtOfRow(row));
     if (!finding) return "unknown";
     await resolve(calls, { tenant, operation, key, key_encoding, token, since_ms, reason: "reconcile" }, finding, store);
     return finding.outcome === "release" ? "released" : "completed";

@@ -24,7 +24,8 @@ func Reconcile(
 	if lookup == nil {
 		return hapax.Counts{}, errors.New("hapaxhttp: the lookup is nil")
 	}
-	counts, err := c.resolver(after, c.client.Timeout(), lookup).Reconcile(ctx, c.tenant, operation)
+	resolver := c.resolver(after, c.client.Timeout(), lookup)
+	counts, err := resolver.Reconcile(ctx, c.tenant, operation, func(d doubt.Doubt) hapax.Doubt { return hapax.Doubt(d) })
 	var refusal *wire.Error
 	if errors.As(err, &refusal) {
 		err = &hapax.Error{Reply: refusal.Name, Detail: refusal.Description()}

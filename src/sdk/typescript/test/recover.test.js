@@ -83,7 +83,9 @@ test("reconcile counts each key, in the tenants below its own too", async () => 
   for (const key of Object.keys(lookUps)) await assert.rejects(client.execute(operation, key, 1, crash, claim), RangeError);
   const reconcile = (after_ms) => client.reconcile(operation, (doubt) => lookUps[doubt.key](doubt), { after_ms });
   assert.deepEqual(await reconcile(3_600_000), { completed: 0, released: 0, unknown: 0, not_due: 6, changed: 0, failed: 0 });
-  assert.deepEqual(await reconcile(0), { completed: 2, released: 1, unknown: 1, not_due: 0, changed: 1, failed: 1 });
+  const counts = await reconcile(0);
+  assert.deepEqual(counts, { completed: 2, released: 1, unknown: 1, not_due: 0, changed: 1, failed: 1 });
+  assert.deepEqual(counts.released_keys.map(({ tenant, key, label }) => [tenant, key, label]), [[claim.tenant, "absent", claim.label]]);
   const { value } = await client.execute(operation, "found", 1, never, claim);
   assert.deepEqual(value, { ...claim, releaseReason: "the work threw RangeError" });
 });

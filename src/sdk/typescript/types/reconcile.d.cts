@@ -20,10 +20,14 @@ export type Options = {
      */
     route?: import("./middleware/route.cjs").Route | undefined;
 };
+export type Resolution = "completed" | "released" | "unknown" | "not_due" | "changed" | "failed";
 /**
  * Numbers of keys. Those in `changed` were resolved by another caller meanwhile.
+ * The work of `released_keys` has not happened, and nothing starts it again by itself. That property is not enumerable.
  */
-export type Reconciled = Record<"completed" | "released" | "unknown" | "not_due" | "changed" | "failed", number>;
+export type Reconciled = Record<Resolution, number> & {
+    readonly released_keys: Doubt[];
+};
 /** @import { Answer, Calls } from "./calls.cjs" */
 /** @import { Doubt, Store } from "./recover.cjs" */
 /**
@@ -34,14 +38,16 @@ export type Reconciled = Record<"completed" | "released" | "unknown" | "not_due"
  * @property {(result: any) => unknown} [encode] As for `execute`. With it, a Response is a result like any other.
  * @property {import("./middleware/route.cjs").Route} [route] How a Response is stored: `keep_headers`, `outcomes` and so on.
  */
+/** @typedef {"completed" | "released" | "unknown" | "not_due" | "changed" | "failed"} Resolution */
 /**
  * Numbers of keys. Those in `changed` were resolved by another caller meanwhile.
- * @typedef {Record<"completed" | "released" | "unknown" | "not_due" | "changed" | "failed", number>} Reconciled
+ * The work of `released_keys` has not happened, and nothing starts it again by itself. That property is not enumerable.
+ * @typedef {Record<Resolution, number> & { readonly released_keys: Doubt[] }} Reconciled
  */
 /**
  * @param {Calls} calls @param {string} operation @param {(doubt: Doubt) => unknown} lookUp @param {Options} options
  * @returns {Promise<Reconciled>}
  */
 export function reconcile(calls: Calls, operation: string, lookUp: (doubt: Doubt) => unknown, options: Options): Promise<Reconciled>;
-import type { Calls } from "./calls.cjs";
 import type { Doubt } from "./recover.cjs";
+import type { Calls } from "./calls.cjs";

@@ -40,9 +40,11 @@ func Of(a wire.Address, r *wire.Reply) Doubt {
 	}
 }
 
-// Counts converts to hapax.Counts.
-type Counts struct {
+// Counts converts to hapax.Counts, if D is hapax.Doubt.
+type Counts[D any] struct {
 	Completed, Released, Unknown, NotDue, Changed, Failed int
+
+	ReleasedKeys []D
 }
 
 // Resolver asks the application about doubts, and sends its verdicts.
@@ -74,24 +76,29 @@ func (r Resolver) Recover(ctx context.Context, address wire.Address, reply *wire
 	return s != unknown && s != notDue && s != lookupFailed
 }
 
-// Reconcile handles every doubt of an operation. It fails only if the listing does.
-func (r Resolver) Reconcile(ctx context.Context, tenant, operation string) (Counts, error) {
+// Reconcile handles every doubt of an operation, and passes the released ones through export. It fails only if the listing does.
+func (r Resolver) Reconcile[D any](ctx context.Context, tenant, operation string, export func(Doubt) D) (Counts[D], error) {
 	// An empty operation would list the doubts of all operations.
 	if err := errors.Join(wire.CheckOperation(operation), wire.CheckDuration("after", r.After)); err != nil {
-		return Counts{}, wire.NewError("invalid", err.Error())
+		return Counts[D]{}, wire.NewError("invalid", err.Error())
 	}
 	seen := map[status]int{}
+	var releasedKeys []D
 	err := r.Client.Records(ctx, tenant, operation, "in_doubt", func(row *wire.Reply) error {
 		if row.Flow != nil && row.Flow.Form == "steps" { // A verdict on a flow names its step.
 			seen[unknown]++
-		} else {
-			seen[r.resolve(ctx, row.Address(), row, row.TimeMS, "reconcile")]++
+			return nil
+		}
+		s := r.resolve(ctx, row.Address(), row, row.TimeMS, "reconcile")
+		seen[s]++
+		if s == released {
+			releasedKeys = append(releasedKeys, export(Of(row.Address(), row)))
 		}
 		return nil
 	})
-	return Counts{
+	return Counts[D]{
 		Completed: seen[completed], Released: seen[released], Unknown: seen[unknown], NotDue: seen[notDue],
-		Changed: seen[changed], Failed: seen[lookupFailed] + seen[resolveFailed],
+		Changed: seen[changed], Failed: seen[lookupFailed] + seen[resolveFailed], ReleasedKeys: releasedKeys,
 	}, err
 }
 

@@ -23,6 +23,7 @@ import hapax.internal.Text;
 import java.net.URLEncoder;
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.HashMap;
@@ -201,6 +202,7 @@ public final class HapaxClient implements AutoCloseable {
     public Reconciled reconcile(String operation, Duration after, Recovery<?> recovery) {
         var resolver = new Resolver(core, requireNonNull(recovery, "recovery"), Check.millis("after", after), null, null, null);
         var counts = new HashMap<Resolver.Verdict, Long>();
+        var released = new ArrayList<Doubt>();
         records(Map.of("operation", Check.operation(operation), "state", "in_doubt")).forEach(row -> {
             if (Thread.currentThread().isInterrupted()) {
                 throw Replies.interrupted(null);
@@ -208,12 +210,17 @@ public final class HapaxClient implements AutoCloseable {
             // A verdict on a flow names its step.
             boolean isFlow = row.details().object("flow").flatMap(flow -> flow.text("form")).orElse("").equals("steps");
             Address address = withTenant(row.tenant()).address(operation, row.key());
-            counts.merge(isFlow ? Resolver.Verdict.UNKNOWN : resolver.reconcile(address, row.details()), 1L, Long::sum);
+            Resolver.Verdict verdict = isFlow ? Resolver.Verdict.UNKNOWN : resolver.reconcile(address, row.details());
+            counts.merge(verdict, 1L, Long::sum);
+            if (verdict == Resolver.Verdict.RELEASED) {
+                released.add(resolver.doubtOf(address, row.details()));
+            }
         });
         return new Reconciled(
                 counts.getOrDefault(Resolver.Verdict.COMPLETED, 0L), counts.getOrDefault(Resolver.Verdict.RELEASED, 0L),
                 counts.getOrDefault(Resolver.Verdict.UNKNOWN, 0L), counts.getOrDefault(Resolver.Verdict.NOT_DUE, 0L),
-                counts.getOrDefault(Resolver.Verdict.CHANGED, 0L), counts.getOrDefault(Resolver.Verdict.FAILED, 0L));
+                counts.getOrDefault(Resolver.Verdict.CHANGED, 0L), counts.getOrDefault(Resolver.Verdict.FAILED, 0L),
+                List.copyOf(released));
     }
 
     /** {@link #close(Duration)} with 30 seconds. */

@@ -1,5 +1,7 @@
 package hapax;
 
+import java.util.List;
+
 /**
  * How many keys in doubt ended in each way.
  *
@@ -9,5 +11,7 @@ package hapax;
  * @param notDue not in doubt for long enough
  * @param changed another caller resolved it meanwhile
  * @param failed the lookup or the verdict failed; the log says why
+ * @param releasedKeys those that {@code released} counts; their work has not happened, and nothing starts it again by itself
  */
-public record Reconciled(long completed, long released, long unknown, long notDue, long changed, long failed) {}
+public record Reconciled(
+        long completed, long released, long unknown, long notDue, long changed, long failed, List<Doubt> releasedKeys) {}

@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import hapax.harness.Environment;
 import java.net.ConnectException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
@@ -127,7 +128,7 @@ class PartialFailureTest {
             joinBoth(() -> {});
             return Optional.empty();
         });
-        assertEquals(new Reconciled(0, 0, 0, 0, 0, 1), counts);
+        assertEquals(new Reconciled(0, 0, 0, 0, 0, 1, List.of()), counts);
     }
 
     @Test

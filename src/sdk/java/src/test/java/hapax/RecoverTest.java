@@ -10,6 +10,7 @@ import hapax.harness.Environment;
 import java.io.IOException;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -75,7 +76,7 @@ class RecoverTest {
     void aYoungDoubtIsNotLookedUp() {
         Once<Object> once = inDoubt("k").recover(Duration.ofHours(1), doubt -> fail());
         assertThrows(InDoubtException.class, () -> once.execute(execution -> fail()));
-        assertEquals(new Reconciled(0, 0, 0, 1, 0, 0), client.reconcile("op", Duration.ofHours(1), doubt -> fail()));
+        assertEquals(new Reconciled(0, 0, 0, 1, 0, 0, List.of()), client.reconcile("op", Duration.ofHours(1), doubt -> fail()));
     }
 
     @Test
@@ -103,15 +104,19 @@ class RecoverTest {
     void reconcileCountsEachKey() {
         Once<Object> found = inDoubt("found");
         List.of("absent", "unknown", "raced", "fails", "bad answer").forEach(this::inDoubt);
+        var absent = new ArrayList<Doubt>();
         Reconciled counts = client.reconcile("op", Duration.ZERO, doubt -> switch (doubt.key().toString()) {
             case "found" -> doubt.value();
-            case "absent" -> throw new NothingHappenedException("not found");
+            case "absent" -> {
+                absent.add(doubt);
+                throw new NothingHappenedException("not found");
+            }
             case "unknown" -> Optional.empty();
             case "raced" -> loseTheRace(doubt);
             case "bad answer" -> Optional.of(Answer.json(502, "{}"));
             default -> throw new IOException();
         });
-        assertEquals(new Reconciled(1, 1, 1, 0, 1, 2), counts);
+        assertEquals(new Reconciled(1, 1, 1, 0, 1, 2, absent), counts);
         assertTrue(found.execute(execution -> fail()).value().toString().startsWith("12.34"));
     }
 }

@@ -60,12 +60,17 @@ public record Resolver(Core core, Recovery<?> recovery, long afterMs, Long reten
         return now.flatMap(time -> doubt.number("since_ms").map(since -> time - since >= afterMs)).orElse(false);
     }
 
-    private Decision decide(Address address, Reply reply) {
+    /** The doubt of the reply {@code in_doubt}, or of a row. */
+    public Doubt doubtOf(Address address, Reply reply) {
         OptionalLong revision = reply.revisions().map(it -> OptionalLong.of(it.last())).orElseGet(() -> reply.revision("revision"));
-        var doubt = new Doubt(address.tenant(), address.operation(), address.key(), Replies.token(reply),
+        return new Doubt(address.tenant(), address.operation(), address.key(), Replies.token(reply),
                 reply.number("attempt").orElseThrow(), Instant.ofEpochMilli(reply.number("since_ms").orElseThrow()), revision,
                 Replies.checkpoint(reply, core.codec()), reply.text("label"), reply.text("value"), reply.text("release_reason"),
                 reply.text("step_key").orElse(""));
+    }
+
+    private Decision decide(Address address, Reply reply) {
+        Doubt doubt = doubtOf(address, reply);
         try {
             return ask(address, doubt);
         } catch (Exception e) {
