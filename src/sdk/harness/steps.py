@@ -154,6 +154,9 @@ class Run:
         self._check_response(gets, scene, response)
         for name, value in {"hapax-outcome": None, **step.get("gets_headers", {})}.items():
             assert response.header(name) == value, f"{name} is not {value} in {response}"
+        if "retry_after" in step:
+            least, most = step["retry_after"]
+            assert least <= int(response.header("retry-after") or 0) <= most, f"retry-after is not {least} to {most} in {response}"
         assert record.items() >= step.get("record", {}).items(), f"at the first byte the record was {record}"
         if "kept_days" in step:
             assert record["until_ms"] - record["since_ms"] == step["kept_days"] * DAY_MS, record

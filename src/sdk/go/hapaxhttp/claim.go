@@ -31,6 +31,10 @@ func (e *exchange) protect() *wire.Response {
 		e.log(e.r).WarnContext(ctx, "hapax: the request runs unprotected", "error", err)
 		e.pass()
 		return nil
+	case reply != nil && reply.HTTP != nil && reply.Name == "in_doubt" && e.recovers():
+		// A retry resolves the doubt once the lookup is due.
+		age := wire.Millis(max(reply.Witness.TimeMS-reply.SinceMS, 0))
+		return withRetryAfter(reply.HTTP, e.recoverAfter-age)
 	case reply != nil && reply.HTTP != nil:
 		return reply.HTTP
 	case err != nil:
@@ -78,7 +82,7 @@ func (e *exchange) claim(ctx context.Context) (grant lease.Grant, mayPass bool, 
 		body["first_sent"] = e.sent.UTC().Format(time.RFC3339Nano)
 	}
 	var inFlight *wire.Reply
-	mayRecover := e.lookup != nil && (e.isOwn || e.route.Webhook != "") // The lookup does not know the work of another method.
+	mayRecover := e.recovers()
 	lapses := 0
 	for first := true; ; first = false {
 		if grant.Reply, grant.Sent, err = e.claimOnce(ctx, body, first && e.passUnavailable); grant.Reply != nil {
@@ -102,6 +106,11 @@ func (e *exchange) claim(ctx context.Context) (grant lease.Grant, mayPass bool, 
 			return grant, first && wire.IsOutage(err), err
 		}
 	}
+}
+
+// recovers reports whether a lookup judges this request's doubt. It does not know the work of another method.
+func (e *exchange) recovers() bool {
+	return e.lookup != nil && (e.isOwn || e.route.Webhook != "")
 }
 
 // marks reports whether the claim needs the mark, with which a failure of the handler leaves a doubt.

@@ -57,7 +57,7 @@ func unreadable() *wire.Response {
 func notClaimed(reply string) *wire.Response {
 	refusal := problem(http.StatusServiceUnavailable, reply, "the key could not be claimed", "", "")
 	if reply == "unavailable" {
-		refusal.Headers = append(refusal.Headers, [2]string{"retry-after", "1"})
+		return withRetryAfter(refusal, time.Second)
 	}
 	return refusal
 }
@@ -74,7 +74,12 @@ func unfinished(flow lease.UnfinishedFlow) *wire.Response {
 		return notClaimed("unavailable")
 	}
 	refusal := problem(http.StatusConflict, flow.Reply, "the request has begun, and has not ended yet", "", "")
-	seconds := max(math.Ceil(flow.RetryAfter.Seconds()), 1)
+	return withRetryAfter(refusal, flow.RetryAfter)
+}
+
+// withRetryAfter adds that header to the refusal, in whole seconds and at least one.
+func withRetryAfter(refusal *wire.Response, after time.Duration) *wire.Response {
+	seconds := max(math.Ceil(after.Seconds()), 1)
 	refusal.Headers = append(refusal.Headers, [2]string{"retry-after", strconv.Itoa(int(seconds))})
 	return refusal
 }

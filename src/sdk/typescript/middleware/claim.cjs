@@ -14,7 +14,7 @@ const { isDue, recover } = require("../recover.cjs");
 const { Run } = require("../run.cjs");
 const { Attempt, CALL_TIMEOUT_MS } = require("./attempt.cjs");
 const { claimOnce } = require("./marking.cjs");
-const { notClaimed, unavailable } = require("./refusals.cjs");
+const { notClaimed, unavailable, withRetryAfter } = require("./refusals.cjs");
 const { fromWire, responseStore } = require("./responses.cjs");
 
 /** @import { Answer } from "../calls.cjs" */
@@ -62,11 +62,21 @@ async function claim(calls, settings, members, http, lookUp) {
     } else {
       const isRecoverable = answer.reply === "in_doubt" && recovery && isDue(answer, recovery.after_ms);
       const isResolved = isRecoverable && (await recover(calls, named, answer, lookUp, responseStore(calls, settings.route)));
-      if (!isResolved) return { answer: fromWire(answer.http) };
+      if (!isResolved) return { answer: responseOf(answer, settings) };
       recovery = waiting = undefined;
     }
   }
   return { answer: unavailable() };
+}
+
+/**
+ * The node's replay or refusal. A retry resolves a doubt once the lookup is due, so that refusal says when.
+ * @param {Answer} answer @param {Settings} settings @returns {import("./responses.cjs").Message}
+ */
+function responseOf({ reply, http, witness, since_ms }, { recovery }) {
+  if (reply !== "in_doubt" || !recovery) return fromWire(http);
+  const ageMs = Math.max((witness?.time_ms ?? 0) - since_ms, 0);
+  return withRetryAfter(fromWire(http), recovery.after_ms - ageMs);
 }
 
 /** Whether a failure of the handler may leave a doubt. @param {Settings} settings @returns {boolean} */

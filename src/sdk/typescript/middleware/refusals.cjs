@@ -37,9 +37,7 @@ function tooLarge(limit) {
 }
 
 function unavailable() {
-  const refusal = notClaimed("unavailable");
-  refusal.headers.push(["retry-after", "1"]);
-  return refusal;
+  return withRetryAfter(notClaimed("unavailable"), 1000);
 }
 
 /** For a request whose flow has thrown this. The cause is not for clients. @param {import("../errors.cjs").Answer} answer @returns {Message} */
@@ -47,9 +45,12 @@ function ofFlow({ reply, retry_after_ms = 0 }) {
   if (reply === "mismatch") return problem(422, reply, "this key was used for a different request");
   if (reply !== "in_flight" && reply !== "in_doubt") return unavailable();
   const refusal = problem(409, reply, "the request has begun, and has not ended yet");
-  const seconds = Math.ceil((reply === "in_flight" ? retry_after_ms : VERDICT_MS) / 1000);
-  refusal.headers.push(["retry-after", String(Math.max(seconds, 1))]);
-  return refusal;
+  return withRetryAfter(refusal, reply === "in_flight" ? retry_after_ms : VERDICT_MS);
+}
+
+/** In whole seconds, at least one. @param {Message} refusal @param {number} ms @returns {Message} */
+function withRetryAfter(refusal, ms) {
+  return { ...refusal, headers: [...refusal.headers, ["retry-after", String(Math.max(Math.ceil(ms / 1000), 1))]] };
 }
 
 /**
@@ -74,4 +75,4 @@ async function reformat(message, format) {
   }
 }
 
-module.exports = { noCaller, noKey, notClaimed, ofFlow, reformat, tooLarge, unavailable, unprotectable, unreadable, unstableCaller, unverified };
+module.exports = { noCaller, noKey, notClaimed, ofFlow, reformat, tooLarge, unavailable, unprotectable, unreadable, unstableCaller, unverified, withRetryAfter };

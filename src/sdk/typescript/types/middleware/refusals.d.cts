@@ -17,4 +17,6 @@ export function unprotectable(): Message;
 export function unreadable(): Message;
 export function unstableCaller(): Message;
 export function unverified(): Message;
+/** In whole seconds, at least one. @param {Message} refusal @param {number} ms @returns {Message} */
+export function withRetryAfter(refusal: Message, ms: number): Message;
 import type { Message } from "./responses.cjs";

@@ -230,10 +230,20 @@ final class Admission {
         return passes ? new Pass(view()) : new Respond(Refusals.UNAVAILABLE);
     }
 
-    private static Decision respond(Address address, Reply reply) {
-        return new Respond(HttpForm.answer(reply).orElseGet(() -> {
+    private Decision respond(Address address, Reply reply) {
+        return new Respond(HttpForm.answer(reply).map(answer -> withTimeOfLookup(answer, reply)).orElseGet(() -> {
             Log.error("a claim for " + address + " failed: " + Replies.explain(reply));
             return Refusals.notClaimed(reply.name());
         }));
+    }
+
+    /** A retry resolves a doubt once the lookup is due, so that refusal says when. */
+    private Answer withTimeOfLookup(Answer answer, Reply reply) {
+        if (!reply.is("in_doubt") || route.recovery == null) {
+            return answer;
+        }
+        long nowMs = reply.object("witness").flatMap(witness -> witness.number("time_ms")).orElse(0L);
+        long ageMs = Math.max(nowMs - reply.number("since_ms").orElseThrow(), 0);
+        return Refusals.withRetryAfter(answer, route.recoverAfterMs - ageMs);
     }
 }

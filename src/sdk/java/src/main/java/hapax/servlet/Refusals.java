@@ -35,8 +35,12 @@ final class Refusals {
             return UNAVAILABLE;
         }
         long afterMs = reply.is("in_flight") ? reply.number("retry_after_ms").orElse(0L) : VERDICT_MS;
-        return problem(409, reply.name(), "the request has begun, and has not ended yet", Map.of())
-                .withHeader("retry-after", Long.toString(Math.max(Math.ceilDiv(afterMs, 1000), 1)));
+        return withRetryAfter(problem(409, reply.name(), "the request has begun, and has not ended yet", Map.of()), afterMs);
+    }
+
+    /** In whole seconds, at least one. */
+    static Answer withRetryAfter(Answer refusal, long afterMs) {
+        return refusal.withHeader("retry-after", Long.toString(Math.max(Math.ceilDiv(afterMs, 1000), 1)));
     }
 
     static Answer noKey(String field) {
