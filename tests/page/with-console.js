@@ -201,16 +201,18 @@ export const tests = {
     await tab.shows(".inbox", /only its step mail is in doubt: the mail server timed out/);
 
     await settle(tab, "sent");
-    await tab.shows("#verdict", /sent · globex · orders\.place · step mail/);
+    await tab.shows("#verdict", /sent · globex · orders\.place · step mail.*judge the named step alone/);
+    assert.equal(await tab.page.$("[name=status]"), null);
     await assertUsable(tab);
     await review(tab, "happened", '{"message":7}');
-    await tab.shows("#confirmation", /flow.* goes on.*step mail/);
+    await tab.shows("#confirmation", /^It happened, in the named step\. The flow goes on.*step mail/);
     await assertUsable(tab);
     await confirmIt(tab);
     await tab.shows("#outcome", /Settled: sent/);
 
     await settle(tab, "unsent");
     await review(tab, "nothing_happened");
+    await tab.shows("#confirmation", /runs the step again/);
     await confirmIt(tab);
     await tab.shows("#outcome", /Settled: unsent/);
     await tab.page.click("#outcome a");

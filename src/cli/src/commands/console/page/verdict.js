@@ -6,7 +6,7 @@
 /** @type {Record<string, { title: string, when: string, next: string, tone: string }>} */
 const VERDICTS = {
   happened: {
-    title: "It happened", when: "You have found its effect, such as the charge.", tone: "good",
+    title: "It happened", when: "You have found its effect.", tone: "good",
     next: "The next retry gets this result as a success, and the work does not run again.",
   },
   refused: {
@@ -27,6 +27,13 @@ const VERDICTS = {
   },
 };
 
+/** What a verdict on a step of a flow leads to. @type {Record<string, string>} */
+const AFTER_STEP = {
+  happened: "The flow goes on with this as the step's result, and the step does not run again.",
+  refused: "The flow goes on with this as the step's rejection, and the step does not run again.",
+  nothing_happened: "The flow goes on, and runs the step again, perhaps at once. If it did happen, or its worker still runs, it happens twice.",
+};
+
 const verdictDialog = /** @type {HTMLDialogElement} */ (element("verdict"));
 
 /** @type {(verdict: unknown) => boolean} */
@@ -40,20 +47,23 @@ const runLine = (run) =>
 
 /** @type {(items: Item[]) => HTMLFormElement} */
 function verdictForm(items) {
-  const [{ runs, reason }] = items;
+  const [{ runs, reason, step }] = items;
+  const resultTitle = step ? "Result, as the step would have returned it; null if it has none" : "Result, as your application would have stored it";
   /** @type {(value: string) => Element} */
   const choice = (value) => el("label", {}, el("input", { type: "radio", name: "verdict", value, required: "" }),
     VERDICTS[value].title, el("small", { class: "soft" }, VERDICTS[value].when));
   const results = el("fieldset", { hidden: "", disabled: "" },
     items.map((item, i) => item.kind === "doubt" && el("label", {},
-      el("span", {}, items.length === 1 ? "Result, as your application would have stored it" : ["Result of ", itemLine(item)]),
+      el("span", {}, items.length === 1 ? resultTitle : ["Result of ", itemLine(item)]),
       el("textarea", { name: `result-${i}`, rows: items.length === 1 ? 3 : 1, spellcheck: false }))),
     el("div", { class: "fields" },
       el("label", {}, "Written as", el("select", { name: "as" }, el("option", { value: "json" }, "JSON"), el("option", { value: "text" }, "Text"))),
-      el("label", { class: "grows" }, "HTTP status, for a middleware or gateway", el("input", { name: "status", type: "number", min: 200, max: 599 }))));
+      items.some((item) => !item.step) &&
+        el("label", { class: "grows" }, "HTTP status, for a middleware or gateway", el("input", { name: "status", type: "number", min: 200, max: 599 }))));
 
   const form = el("form", {},
     items.length === 1 && el("p", {}, itemLine(items[0])),
+    items.some((item) => item.step) && notice("warn", "In a flow, judge the named step alone.", "The effects of its earlier steps do not count."),
     runs && facts([["Conflict", reason], ["Kept run", runLine(runs[0])], ["Other run", runLine(runs[1])]]),
     el("fieldset", { class: "choices" }, el("legend", {}, "What did you find?"),
       (runs ? ["acknowledge", "keep_other"] : ["happened", "refused", "nothing_happened"]).map(choice)),
@@ -63,7 +73,7 @@ function verdictForm(items) {
   form.addEventListener("change", () => {
     const verdict = new FormData(form).get("verdict");
     results.hidden = results.disabled = !hasResult(verdict);
-    form.elements.status.placeholder = verdict === "refused" ? "422" : "200";
+    if (form.elements.status) form.elements.status.placeholder = verdict === "refused" ? "422" : "200";
   });
   return form;
 }
@@ -89,8 +99,8 @@ const orderOf = (items, given) => ({
 function confirmationForm({ verdict, reason, status: httpStatus, items }, gaps) {
   const { title, next, tone } = VERDICTS[verdict];
   return el("form", { id: "confirmation", tabindex: -1, "aria-label": "Confirm" },
-    notice(tone, `${title}.`, next),
-    items.some((item) => item.step) && notice("warn", "In a flow, this holds for the named step alone.", "The flow then goes on."),
+    items.some((item) => !item.step) && notice(tone, `${title}.`, next),
+    items.some((item) => item.step) && notice(tone, `${title}, in the named step.`, AFTER_STEP[verdict]),
     gaps.map((gap) => notice("warn", "Take care.", gap)),
     el("ul", { class: "stack" }, items.map((item) => el("li", {}, itemLine(item), hasResult(verdict) &&
       (item.kind === "erased" ? el("p", {}, "It was erased, so retries get spent and no result.") : block(item.result))))),
