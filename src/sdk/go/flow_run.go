@@ -32,10 +32,9 @@ type FlowRun struct {
 	// An end that it does not know is left out, and the node then stops the flow.
 	turn       sync.Mutex // held by the running step
 	progress   lease.Progress
-	unstored   *storedArguments           // for the first begin
-	unanswered wire.Body                  // a begin that the node may have recorded
-	cause      string                     // why the last step has no outcome
-	lastRun    struct{ name, key string } // the last step that this attempt ran
+	unstored   *storedArguments // for the first begin
+	unanswered wire.Body        // a begin that the node may have recorded
+	cause      string           // why the last step has no outcome
 
 	mu      sync.Mutex
 	failed  *Error // of the last step that failed or was refused

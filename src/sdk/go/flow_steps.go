@@ -169,7 +169,6 @@ func (r *FlowRun) runStep(ctx context.Context, s step, key string, work stepWork
 		r.progress.Ended = wire.NothingHappened("its attempt stopped before it")
 		return nil, r.halt(unfinished(fmt.Sprintf("its lease or its context ended before the step %s", s.name), context.Cause(ctx)))
 	}
-	r.lastRun.name, r.lastRun.key = s.name, key
 	r.noteStep(s, nil)
 	if err := r.reach("before " + s.name); err != nil {
 		return nil, err
