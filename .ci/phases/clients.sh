@@ -45,6 +45,20 @@ phase_prisma() {
     test_flows typescript test-prisma
 }
 
+# The Rust client's transactions through sqlx, and a flow that it takes over from Python.
+phase_sqlx() {
+    need pg_ctlcluster postgresql
+    need mariadb-install-db mariadb-server-core
+    need_from_pypi "$(grep '^SQLAlchemy==' src/sdk/python/tests/requirements.txt)"
+    build_debug
+    start_dev
+    HAPAX_PROGRAM=$program HAPAX_CLUSTER=127.0.0.1:$((base + 1)) HAPAX_NODES=http://127.0.0.1:$((base + 31)) \
+        PYTHON=$venv/bin/python PYTHONPATH=$PWD/src/sdk:$PWD/src/sdk/python python3 -m harness.servers postgresql,mariadb \
+        cargo test -q --locked -p hapax-client --all-features --test databases
+    stop_dev
+    cargo test -q --locked -p hapax-client --all-features --doc guides::Flows
+}
+
 # Gateway, layer and every middleware against the one table of cases.
 phase_middleware() {
     need_languages

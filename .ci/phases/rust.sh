@@ -59,8 +59,9 @@ phase_clippy() {
 
     # In a directory of its own: cargo locks it, and no later phase should wait for a build at idle priority.
     export CARGO_TARGET_DIR=$CI_DIR/clippy
-    cargo clippy -q --locked "${all_targets[@]}" --all-targets -- -D warnings
-    RUSTDOCFLAGS="-D warnings" cargo doc -q --locked "${all_targets[@]}" --no-deps
+    local targets=("${all_targets[@]}" --features "$(echo hapax-client/sqlx-{mysql,postgres,sqlite})")
+    cargo clippy -q --locked "${targets[@]}" --all-targets -- -D warnings
+    RUSTDOCFLAGS="-D warnings" cargo doc -q --locked "${targets[@]}" --no-deps
 }
 
 # The drivers of the stores that the benchmarks compare with.

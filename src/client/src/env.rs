@@ -7,7 +7,7 @@
 use crate::config::ClientConfig;
 use crate::error::Error;
 use crate::security::Protection;
-use hapax_core::{ErrorCode, Nonce};
+use hapax_core::{ErrorCode, HolderName, Nonce};
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
@@ -71,13 +71,15 @@ pub struct Env {
     /// Makes the nonces of a forked process differ; see [`crate::fork`].
     salt: u32,
     protection: Protection,
+    /// The host and the process, which a record shows to operators. Only a real one has them.
+    holder: Option<HolderName>,
 }
 
 impl Env {
     /// The machine's own clock, randomness and TCP.
     #[must_use]
     pub fn real() -> Self {
-        Self::new(SystemClock, SystemEntropy, Tcp)
+        Self { holder: holder_name(), ..Self::new(SystemClock, SystemEntropy, Tcp) }
     }
 
     /// A custom environment.
@@ -91,12 +93,17 @@ impl Env {
             origin,
             salt: 0,
             protection: Protection::ThisMachine,
+            holder: None,
         }
     }
 
     /// The same environment for a forked process.
     pub(crate) fn after_fork(&self, process: u32) -> Self {
-        Self { salt: process, ..self.clone() }
+        Self { salt: process, holder: self.holder.as_ref().and_then(|_| holder_name()), ..self.clone() }
+    }
+
+    pub(crate) fn holder(&self) -> Option<HolderName> {
+        self.holder.clone()
     }
 
     /// The same environment, with connections protected as configured.
@@ -195,6 +202,11 @@ impl Env {
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> Task {
         Task(Some(self.start(task)))
     }
+}
+
+fn holder_name() -> Option<HolderName> {
+    let host = nix::unistd::gethostname().unwrap_or_default();
+    HolderName::new(format!("{}, pid {}", host.display(), std::process::id())).ok()
 }
 
 impl std::fmt::Debug for Env {

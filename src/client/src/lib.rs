@@ -35,6 +35,7 @@
 //! | for | see |
 //! |---|---|
 //! | running an operation once | [`Client::execute`], [`Execution`], [`Ending`], [`Executed`] |
+//! | work with several effects | [`flow`]; its transactions need a cargo feature such as `sqlx-postgres` |
 //! | the individual verbs | [`Client::claim`], [`Client::renew`], [`Client::complete`], [`Client::release`], [`Client::get`], [`Client::list`], [`Client::resolve`], [`Client::forget`], [`Client::batch`] |
 //! | an entity that only moves forwards | [`Execute::revision`], [`Client::claim_revision`], [`Revised`] |
 //! | a good key | [`keys`] |
@@ -83,6 +84,7 @@ mod error;
 mod execute;
 pub mod fingerprint;
 pub mod first_sent;
+pub mod flow;
 mod fork;
 #[cfg(feature = "tower")]
 #[doc(hidden)]
@@ -160,4 +162,7 @@ mod guides {
     struct Layer;
     #[doc = include_str!("../../../docs/guides/testing.md")]
     struct Testing;
+    #[cfg(feature = "sqlx-postgres")]
+    #[doc = include_str!("../../../docs/guides/rust-flows.md")]
+    struct Flows;
 }

@@ -5,6 +5,7 @@ use crate::error::Error;
 use crate::verbs::unexpected_reply;
 use crate::view::Row;
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use hapax_core::flow::FlowsAsk;
 use hapax_core::request::ListAsk;
 use hapax_core::view::Page;
 use hapax_core::{Address, Ask, Operation, Reply, StateKind, Tenant, Witness, limits};
@@ -23,13 +24,15 @@ pub struct ListRequest {
     operation: Option<Operation>,
     state: Option<StateKind>,
     page: u32,
+    /// Whether it lists the flows that a worker should claim now.
+    is_of_due_flows: bool,
 }
 
 impl ListRequest {
     /// Lists all records of a tenant and its sub-tenants.
     #[must_use]
     pub fn new(tenant: Tenant) -> Self {
-        Self { tenant, operation: None, state: None, page: limits::LIST_ROWS }
+        Self { tenant, operation: None, state: None, page: limits::LIST_ROWS, is_of_due_flows: false }
     }
 
     /// Lists only one operation.
@@ -53,15 +56,20 @@ impl ListRequest {
         self
     }
 
-    fn ask(&self, shard: u32, after: Option<Address>) -> ListAsk {
-        ListAsk {
+    pub(crate) fn due_flows(self) -> Self {
+        Self { is_of_due_flows: true, ..self }
+    }
+
+    fn ask(&self, shard: u32, after: Option<Address>) -> Ask {
+        let list = ListAsk {
             shard,
             tenants: self.tenant.clone().into(),
             operation: self.operation.clone(),
             state: self.state,
             after,
             limit: self.page,
-        }
+        };
+        if self.is_of_due_flows { Ask::Flows(FlowsAsk { list, only_due: true }) } else { Ask::List(list) }
     }
 }
 
@@ -111,7 +119,7 @@ impl Listing {
                 && let Some((shard, after)) = self.to_ask.pop_front()
             {
                 let ask = self.request.ask(shard, after);
-                self.asked.push(Box::pin(fetch(self.client.clone(), ask)));
+                self.asked.push(Box::pin(fetch(self.client.clone(), shard, ask)));
             }
             let (shard, answer) = self.asked.next().await?;
             let (Page { rows, next }, witness) = match answer {
@@ -143,10 +151,9 @@ impl Listing {
     }
 }
 
-async fn fetch(client: Client, ask: ListAsk) -> (u32, Result<(Page, Option<Witness>), Error>) {
-    let shard = ask.shard;
+async fn fetch(client: Client, shard: u32, ask: Ask) -> (u32, Result<(Page, Option<Witness>), Error>) {
     let until = client.until(client.inner().env.now(), Duration::ZERO);
-    let answer = client.inner().call(client.request(Ask::List(ask)), until, &mut false).await;
+    let answer = client.inner().call(client.request(ask), until, &mut false).await;
     let page = answer.map_err(Error::made_definite).and_then(|answer| match answer.reply {
         Reply::Page(page) => Ok((page, answer.witness)),
         other => Err(unexpected_reply(other)),

@@ -28,7 +28,7 @@ const ORDERS: [(&str, &[&str]); 16] = [
     ("src/store/src/records", &["engine", "filter", "snapshot", "shard"]),
     ("src/host/src", &["net", "listener"]),
     ("src/host/src/listener", &["handshake_limit", "arrivals"]),
-    ("src/client/src", &["fingerprint", "link", "execute", "http_rules", "layer", "testing"]),
+    ("src/client/src", &["fingerprint", "link", "execute", "flow", "http_rules", "layer", "testing"]),
     (
         "src/raft/src",
         &[

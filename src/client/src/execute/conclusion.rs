@@ -4,6 +4,7 @@
 //! renews the claim meanwhile; neither a disconnected caller nor a deadline interrupts it. If no node accepts the
 //! outcome in time, it is resent for an hour: even a late one prevents a second run, or a record that stays in doubt.
 
+use super::flow_claim::LastStep;
 use super::guard::Running;
 use super::holding::{Holding, Mark};
 use super::payload::omit_result;
@@ -33,6 +34,8 @@ pub(super) enum Conclusion {
     Nothing(ReleaseAsk),
     /// It is unknown whether the effect happened: the record is in doubt at once.
     Unknown(ReleaseAsk),
+    /// The attempt at a flow has ended.
+    Step(Box<LastStep>),
 }
 
 impl Conclusion {
@@ -61,6 +64,7 @@ impl Conclusion {
         match self {
             Self::Outcome(ask) => record(client, ask).await.map(Replied::into_answer),
             Self::Nothing(ask) => client.release(ask.clone()).await.map(Replied::into_answer),
+            Self::Step(last) => last.send(holding).await,
             Self::Unknown(ask) => {
                 let said = client.release_unknown(ask.clone()).await.map(Replied::into_answer);
                 // If no node takes it, the mark has the same effect when the lease ends.
@@ -145,7 +149,7 @@ pub(super) async fn offer(holding: &Holding, mut conclusion: Conclusion) {
 }
 
 /// Whether a retry may succeed later: the cluster's state is the cause, not the request.
-pub(super) fn may_pass(error: &Error) -> bool {
+pub(crate) fn may_pass(error: &Error) -> bool {
     // A message unknown to nodes of an earlier version succeeds after their upgrade.
     let passing = [ErrorCode::Unavailable, ErrorCode::Deadline, ErrorCode::Overloaded, ErrorCode::Version];
     !error.is_definite() || passing.contains(&error.code())

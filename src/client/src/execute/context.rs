@@ -3,7 +3,8 @@
 use super::ending::HoldError;
 use super::holding::Holding;
 use crate::replies::Granted;
-use crate::{Address, Blob, Invalid, Reply, Token};
+use crate::{Address, Blob, Invalid, Reply, Revision, Token};
+use hapax_core::flow::StepKey;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
@@ -14,13 +15,18 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 pub struct Execution {
     granted: Arc<Granted>,
+    revision: Option<Revision>,
     previous: Option<u64>,
     holding: Arc<Holding>,
 }
 
 impl Execution {
-    pub(super) fn new(granted: Granted, previous: Option<u64>, holding: Arc<Holding>) -> Self {
-        Self { granted: Arc::new(granted), previous, holding }
+    pub(super) fn new(
+        granted: Granted,
+        (revision, previous): (Option<Revision>, Option<u64>),
+        holding: Arc<Holding>,
+    ) -> Self {
+        Self { granted: Arc::new(granted), revision, previous, holding }
     }
 
     /// The address that the work runs for.
@@ -34,6 +40,12 @@ impl Execution {
     #[must_use]
     pub fn token(&self) -> Token {
         self.holding.token()
+    }
+
+    /// The key to give to a provider. It is the same for every attempt, and [a doubt](super::Doubt::step_key) has it too.
+    #[must_use]
+    pub fn step_key(&self) -> StepKey {
+        StepKey::of(self.address(), self.revision.map(Revision::number), "")
     }
 
     /// The number of this attempt, from 1; 0 for a shadow.

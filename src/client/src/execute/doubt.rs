@@ -8,6 +8,7 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::replies::InDoubtReply;
 use crate::reply::ResolveReply;
+use hapax_core::flow::StepKey;
 use hapax_core::request::ResolveAsk;
 use hapax_core::view::Row;
 use hapax_core::{
@@ -39,6 +40,8 @@ pub struct Doubt {
     pub release_reason: Option<String>,
     /// Its revision, if the key names an entity.
     pub revision: Option<u64>,
+    /// The step of a flow that it is about.
+    pub step: Option<String>,
 }
 
 /// What the application has found out about a [`Doubt`].
@@ -56,6 +59,12 @@ pub enum Finding<T> {
 }
 
 impl Doubt {
+    /// The key that the work, or that step, got for its provider.
+    #[must_use]
+    pub fn step_key(&self) -> StepKey {
+        StepKey::of(&self.address, self.revision, self.step.as_deref().unwrap_or_default())
+    }
+
     pub(crate) fn of_reply(address: &Address, reply: &InDoubtReply) -> Self {
         Self {
             address: address.clone(),
@@ -66,7 +75,8 @@ impl Doubt {
             label: None,
             value: None,
             release_reason: None,
-            revision: None,
+            revision: reply.revision,
+            step: reply.flow.as_ref().and_then(|flow| flow.step.as_ref()).map(ToString::to_string),
         }
     }
 
@@ -81,12 +91,18 @@ impl Doubt {
             value: view.detail.as_ref().and_then(|detail| detail.value),
             release_reason: view.release_reason().map(str::to_owned),
             revision: view.revisions.map(|revisions| revisions.last),
+            step: None,
         })
     }
 
     /// Whether it had been in doubt for `after` at the time of `witness`.
     pub(crate) fn is_due(&self, after: Duration, witness: Option<Witness>) -> bool {
-        witness.is_some_and(|at| Duration::from_millis(at.time.0.saturating_sub(self.since.0)) >= after)
+        witness.is_some() && self.due_in(after, witness).is_zero()
+    }
+
+    /// How much of `after` was left then.
+    pub(crate) fn due_in(&self, after: Duration, witness: Option<Witness>) -> Duration {
+        after.saturating_sub(Duration::from_millis(witness.map_or(0, |at| at.time.left_at(self.since))))
     }
 
     /// The call that records a finding; `None` if it decides nothing.

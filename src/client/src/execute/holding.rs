@@ -13,6 +13,7 @@ use crate::env::{self, Env, Instant, Task};
 use crate::replies::{Granted, Renewed};
 use crate::reply::{RenewReply, act_until};
 use crate::{Address, Blob, OutcomeClass, Reply, Token, Witness};
+use hapax_core::flow::FlowAsk;
 use hapax_core::request::RenewAsk;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -69,7 +70,9 @@ impl Holding {
         witness: Option<Witness>,
     ) -> Arc<Self> {
         let (act_until, beat_at) = times(sent + suspended, granted.lease_left_ms);
-        let mark = if granted.marked { Mark::Kept } else { Mark::Unset };
+        // The grant of a one-step form begins its step, so a failure from here on has an unknown outcome.
+        let is_one_step = matches!(claim.flow, Some(FlowAsk::Transaction | FlowAsk::RepeatWithin(_)));
+        let mark = if granted.marked || is_one_step { Mark::Kept } else { Mark::Unset };
         Arc::new(Self {
             client: client.clone(),
             address: claim.address.clone(),

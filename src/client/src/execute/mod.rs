@@ -32,10 +32,11 @@ mod conclusion;
 mod context;
 mod doubt;
 mod ending;
+mod flow_claim;
 mod guard;
 mod holding;
 mod marking;
-mod payload;
+pub(crate) mod payload;
 mod reconcile;
 mod recover;
 mod result_shape;
@@ -43,11 +44,13 @@ mod revised;
 mod slots;
 
 pub use attached::AttachedExecute;
+pub(crate) use conclusion::may_pass;
 pub use context::Execution;
 #[cfg(feature = "tower")]
 pub(crate) use doubt::resolve;
 pub use doubt::{Doubt, Finding};
 pub use ending::{Ending, ExecuteError, Executed, Fresh, HoldError, Recorded, Replay};
+pub(crate) use flow_claim::FlowClaim;
 pub(crate) use marking::Marking;
 #[cfg(feature = "tower")]
 pub(crate) use marking::is_outage;
@@ -70,6 +73,7 @@ use crate::{Address, Answer, ErrorCode, Label, LogTime, Money, OutcomeClass, Rep
 use conclusion::Conclusion;
 use guard::{Claiming, Running};
 use hapax_core::Retention;
+use hapax_core::flow::FlowAsk;
 use hapax_core::request::CompleteAsk;
 use holding::Holding;
 use payload::Payload;
@@ -84,13 +88,15 @@ use std::time::Duration;
 const DEFAULT_WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The number of claims to try when each grant arrives after its lease has lapsed.
 const CLAIMS_MAX: u32 = 3;
+/// The field of the error for a worker whose flow has changed since it was listed.
+pub(crate) const OTHER_WORKER: &str = "resumes";
 
 /// A prepared execution, returned by [`Client::execute`].
 #[must_use = "nothing happens before `run`"]
 #[derive(Clone, Debug)]
 pub struct Execute {
     client: Client,
-    claim: ClaimRequest,
+    pub(crate) claim: ClaimRequest,
     pub(crate) retention: Option<Retention>,
     marks_first: bool,
     runs_in_outage: bool,
@@ -119,7 +125,15 @@ impl Client {
     /// # }
     /// ```
     pub fn execute(&self, address: Address, print: impl Into<Print>) -> Execute {
-        let claim = ClaimRequest::new(address).fingerprint(print).manual_mark().wait(DEFAULT_WAIT_TIMEOUT);
+        self.execute_any(address, Some(print.into()))
+    }
+
+    /// The same for a claim that may have no request.
+    pub(crate) fn execute_any(&self, address: Address, print: Option<Print>) -> Execute {
+        let mut claim = ClaimRequest::new(address).manual_mark().wait(DEFAULT_WAIT_TIMEOUT);
+        if let Some(print) = print {
+            claim = claim.fingerprint(print);
+        }
         Execute { client: self.clone(), claim, retention: None, marks_first: true, runs_in_outage: false }
     }
 }
@@ -198,6 +212,21 @@ impl Execute {
     /// failure or a crash lets the next caller run the work.
     pub fn manual_mark(mut self) -> Self {
         self.marks_first = false;
+        self
+    }
+
+    /// Says that the work is one call to a provider, which takes [`Execution::step_key`] again for this long after the first call,
+    /// without a second effect. After a failure or a crash, the next caller then runs it again, and meets no doubt. A window that ends
+    /// without an outcome leaves one.
+    ///
+    /// Make it shorter than the provider's memory, by the longest time that a call can be on its way.
+    pub fn repeat_within(self, window: Duration) -> Self {
+        self.with_flow(FlowAsk::RepeatWithin(u64::try_from(window.as_millis()).unwrap_or(u64::MAX)))
+    }
+
+    /// Makes it the claim of a flow, whose steps stand in for the mark.
+    pub(crate) fn with_flow(mut self, ask: FlowAsk) -> Self {
+        self.claim.flow = Some(ask);
         self
     }
 
@@ -284,17 +313,21 @@ impl Execute {
     }
 
     /// The same for a claim that may have a revision.
-    async fn acquire_revised(mut self) -> Result<Revised<Acquired>, Error> {
+    pub(crate) async fn acquire_revised(mut self) -> Result<Revised<Acquired>, Error> {
         // Other tasks renew and end the claim, so its trace is decided here.
         let claimant = self.client.bound().with_trace(self.client.trace.parent(self.claim.trace.as_ref()));
         // A limit on log time applies to the claim only: a verb that ends or extends it is valid whenever it arrives.
         self.client = claimant.at_any_time();
         let env = self.client.env().clone();
+        self.claim.holder = env.holder();
         let slot = self.client.inner().executions.take(&self.claim.address)?;
         let whole_wait = crate::env::after(env.now(), self.claim.wait);
         for _ in 0..CLAIMS_MAX {
             let suspended = env.suspended();
             let Replied { reply, witness, cached, sent } = self.claim_once(&claimant, &slot).await?;
+            if reply == Reply::Changed {
+                return Err(Error::invalid(OTHER_WORKER, "another attempt has taken the flow".to_owned()));
+            }
             let RevisionClaim { reply, previous } = match Revised::of(reply, self.claim.revision)?.own() {
                 Ok(own) => own,
                 Err(other) => return Ok(other),
@@ -339,6 +372,7 @@ impl Execute {
         slot: &Arc<Slot>,
     ) -> Result<Replied<hapax_core::Reply>, Error> {
         if self.marks_first
+            && self.claim.flow.is_none()
             && let Some(replied) = marking::claim(claimant, &self.claim, slot, self.runs_in_outage).await?
         {
             return Ok(replied);
@@ -498,7 +532,8 @@ impl OwnClaim {
     fn begin(self) -> (Execute, Running, Execution) {
         let Self { execute, granted, previous, mut running } = self;
         running.work_begins();
-        let execution = Execution::new(granted, previous, Arc::clone(running.holding()));
+        let execution =
+            Execution::new(granted, (execute.claim.revision, previous), Arc::clone(running.holding()));
         (execute, running, execution)
     }
 }

@@ -26,7 +26,7 @@ impl<B: Into<Blob>> From<B> for Raw {
 /// The encoder and the decoder of a value.
 pub(crate) struct Payload<T> {
     pub(super) encode: fn(&T) -> Result<(hapax_core::Payload, Metadata), Error>,
-    pub(super) decode: fn(&Blob, &Metadata) -> Result<T, Error>,
+    pub(crate) decode: fn(&Blob, &Metadata) -> Result<T, Error>,
 }
 
 impl<T> Payload<T> {
@@ -70,7 +70,7 @@ pub(crate) fn omit_result(outcome: &mut Outcome) {
     }
 }
 
-pub(super) fn json<T: Serialize + DeserializeOwned>() -> Payload<T> {
+pub(crate) fn json<T: Serialize + DeserializeOwned>() -> Payload<T> {
     Payload {
         encode: |value| {
             // NaN would be replayed as `null`.

@@ -9,6 +9,7 @@ use super::payload::{self, Payload};
 use crate::client::Client;
 use crate::error::Error;
 use crate::listing::ListRequest;
+use hapax_core::flow::Form;
 use hapax_core::{Operation, StateKind, Tenant};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -26,14 +27,16 @@ pub struct Reconcile {
 }
 
 /// How many keys a reconciliation found in doubt, by what became of them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Reconciled {
     /// Resolved with a result.
     pub completed: u64,
     /// Resolved as not having happened.
     pub released: u64,
-    /// The lookup did not know.
+    /// Those keys. Their work has not happened, and nothing starts it again by itself.
+    pub released_keys: Vec<Doubt>,
+    /// The lookup did not know, or the key is that of a flow.
     pub unknown: u64,
     /// Not in doubt for long enough.
     pub not_due: u64,
@@ -103,7 +106,10 @@ impl Reconcile {
             let completes = ask.outcome.is_some();
             match doubt.unless_failed(doubt::resolve(&self.client, ask, doubt.since).await) {
                 Some(true) if completes => counts.completed += 1,
-                Some(true) => counts.released += 1,
+                Some(true) => {
+                    counts.released += 1;
+                    counts.released_keys.push(doubt);
+                }
                 Some(false) => counts.changed += 1,
                 None => counts.failed += 1,
             }
@@ -117,10 +123,14 @@ impl Reconcile {
         while let Some(page) = listing.next_rows().await {
             match page {
                 Ok((_, witness, rows)) => {
-                    for doubt in rows.into_iter().filter_map(Doubt::of_row) {
-                        match doubt.is_due(self.after, witness) {
-                            true => due.push(doubt),
-                            false => counts.not_due += 1,
+                    for row in rows {
+                        // A verdict on a flow names its step.
+                        let is_flow = row.view.flow().is_some_and(|flow| flow.form == Form::Steps);
+                        match Doubt::of_row(row) {
+                            Some(_) if is_flow => counts.unknown += 1,
+                            Some(doubt) if doubt.is_due(self.after, witness) => due.push(doubt),
+                            Some(_) => counts.not_due += 1,
+                            None => {}
                         }
                     }
                 }

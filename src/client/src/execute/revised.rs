@@ -19,7 +19,7 @@ type Outcome<T, E> = Result<Revised<Executed<T>>, ExecuteError<T, E>>;
 /// A prepared execution with a revision; returned by [`Execute::revision`].
 #[must_use = "nothing happens before `run`"]
 #[derive(Clone, Debug)]
-pub struct RevisedExecute<X = Execute>(X);
+pub struct RevisedExecute<X = Execute>(pub(crate) X);
 
 impl Execute {
     /// Takes the address for an entity, and runs the work only if this revision moves it forwards. Only `recover` or

@@ -10,6 +10,7 @@ use hapax_core::ErrorCode;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderMap, HeaderValue, Response, StatusCode};
 use serde_json::{Map, Value, json};
+use std::time::Duration;
 
 /// The extension that identifies a response that the service did not make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,7 +122,7 @@ impl Problem {
 
     /// Sets `Retry-After`: when the same request may succeed. Only for transient problems.
     pub fn retry_after_ms(mut self, ms: u64) -> Self {
-        self.headers.insert(RETRY_AFTER, HeaderValue::from(ms.div_ceil(1000).max(1)));
+        self.headers.insert(RETRY_AFTER, retry_after(Duration::from_millis(ms)));
         self
     }
 
@@ -158,6 +159,11 @@ impl Problem {
         let message = text("detail").map_or_else(|| title.to_owned(), |detail| format!("{title}: {detail}"));
         json!({ "type": kind, "code": code, "message": message })
     }
+}
+
+/// The value of `Retry-After`: whole seconds, at least one.
+pub(crate) fn retry_after(span: Duration) -> HeaderValue {
+    HeaderValue::from(span.as_secs().saturating_add((span.subsec_nanos() > 0).into()).max(1))
 }
 
 /// Whether the cluster did not answer.

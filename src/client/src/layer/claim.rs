@@ -6,6 +6,7 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::execute::{Acquired, Doubt, Ending, Execute, Finding, OwnClaim, resolve, stored};
 use crate::fingerprint::Print;
+use crate::flow::request::RequestKey;
 use crate::http_rules::Problem;
 use crate::http_rules::decide::{Claimant, Deciding, Decision};
 use crate::http_rules::redirect::Redirect;
@@ -13,7 +14,7 @@ use crate::reply::ClaimReply;
 use axum::extract::MatchedPath;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use hapax_core::{Address, Dated, LogTime, Reply, Trace, TraceParent};
+use hapax_core::{Address, Dated, Fingerprint, LogTime, Reply, Trace, TraceParent, Witness};
 use http::request::Parts;
 use http::{Request, Response, StatusCode};
 use std::convert::Infallible;
@@ -68,6 +69,24 @@ pub(super) struct Claim {
 }
 
 impl Claim {
+    /// When a retry will settle the doubt that a request has met, if one will.
+    pub(super) fn lookup_due_in(
+        &self,
+        settings: &Settings,
+        reply: &Reply,
+        witness: Option<Witness>,
+    ) -> Option<Duration> {
+        let Reply::InDoubt(doubt) = reply else { return None };
+        let recovery = settings.recovery.as_ref().filter(|_| self.is_recoverable)?;
+        Some(Doubt::of_reply(&self.address, doubt).due_in(recovery.after, witness))
+    }
+
+    /// What a flow without a key takes from the request. Its fingerprint is the one that a node gives to a middleware.
+    pub(super) fn key_for_flows(&self, first_sent: Option<LogTime>) -> RequestKey {
+        let fingerprint = Fingerprint { algorithm: Fingerprint::ALGORITHM_OPAQUE, ..self.print.fingerprint };
+        RequestKey { address: self.address.clone(), fingerprint, first_sent }
+    }
+
     /// Claims the key.
     ///
     /// # Errors
@@ -125,8 +144,11 @@ impl Local<'_> {
         let mut execute =
             self.client.execute(address.clone(), print.clone()).lease(LEASE_TIMEOUT).dated(self.dated);
 
-        if self.settings.route.retries_failures() {
+        if !self.settings.marks() {
             execute = execute.manual_mark();
+        }
+        if let Some(window) = self.settings.repeat_within {
+            execute = execute.repeat_within(window);
         }
         execute.retention = self.settings.route.retention_ms().map(hapax_core::Retention::of_request);
         if let Some(time) = self.first_sent {

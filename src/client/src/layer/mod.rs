@@ -144,6 +144,8 @@ struct Settings {
     refusal: Option<Refusal>,
     wait: Duration,
     recovery: Option<Recovery>,
+    only_flows: bool,
+    repeat_within: Option<Duration>,
     origins: Origins,
     request_bytes: usize,
     pass_when_unavailable: bool,
@@ -173,6 +175,8 @@ impl IdempotencyLayer<NoCaller> {
             refusal: None,
             wait: Duration::from_secs(10),
             recovery: None,
+            only_flows: false,
+            repeat_within: None,
             origins: Origins::default(),
             request_bytes: REQUEST_BYTES,
             pass_when_unavailable: false,
@@ -326,6 +330,19 @@ impl<C> IdempotencyLayer<C> {
         self
     }
 
+    /// Says that the service has no effect outside its [flows](crate::flow), so its failure leaves no doubt. While one of them is
+    /// unfinished, the client gets 409 with `Retry-After`, whatever the service answers. It must call them in its own task.
+    pub fn only_flows(mut self) -> Self {
+        self.settings.only_flows = true;
+        self
+    }
+
+    /// Says that the service makes one call to a provider, as for [`Execute::repeat_within`](crate::Execute::repeat_within).
+    pub fn repeat_within(mut self, window: Duration) -> Self {
+        self.settings.repeat_within = Some(window);
+        self
+    }
+
     /// Replaces all rules of the route.
     #[doc(hidden)]
     pub fn route(mut self, route: Route) -> Self {
@@ -454,11 +471,20 @@ impl Settings {
             "`recover` would judge every route: put it on one route, with an operation of its own. \
              A new operation has new keys, so change it only once the route's retries have ended and its doubts are resolved"
         );
+        assert!(
+            !self.only_flows || (self.repeat_within.is_none() && self.recovery.is_none()),
+            "`only_flows` goes without `repeat_within` and `recover`: give each step its own"
+        );
 
         if let Some(secret) = &self.secret {
             self.route = self.route.with_secret(secret).expect("the option `secret`");
         }
         self
+    }
+
+    /// Whether the claim needs the mark, with which a failure of the service leaves a doubt.
+    fn marks(&self) -> bool {
+        !self.route.retries_failures() && !self.only_flows
     }
 
     fn checks_signatures(&self) -> bool {

@@ -10,6 +10,7 @@ use super::stream::{Stream, StreamEnd};
 use crate::client::Client;
 use crate::env;
 use crate::execute::{Ending, Execution, Stored};
+use crate::flow::request::{RequestFlows, RequestKey, Unended};
 use crate::http_rules::redirect::Redirect;
 use crate::http_rules::{Problem, grpc};
 use hapax_core::caller_hash;
@@ -26,6 +27,8 @@ pub(super) struct Pending {
     pub(super) redirect: Redirect,
     /// The client for this request's calls.
     pub(super) client: Client,
+    /// Set if the service has no effect outside its flows.
+    pub(super) key_for_flows: Option<RequestKey>,
 }
 
 /// The response for the client once the claim is closed.
@@ -46,7 +49,7 @@ pub(super) struct Replies<E> {
 pub(super) async fn run<F, E>(
     execution: Execution,
     inner: impl FnOnce(Request<Body>) -> F,
-    Pending { mut request, share, redirect, client }: Pending,
+    Pending { mut request, share, redirect, client, key_for_flows }: Pending,
     settings: &Settings,
     mut report: Reporter,
     replies: Replies<E>,
@@ -55,7 +58,7 @@ where
     F: Future<Output = Result<Response<Body>, E>>,
 {
     report.handled(Handled::Unavailable);
-    if !settings.route.retries_failures()
+    if settings.marks()
         && let Err(error) = execution.mark_ahead().await
     {
         // The service was not called: nothing has happened, even if the mark was set.
@@ -69,7 +72,13 @@ where
     let (begun, is_grpc) = (env.now(), grpc::expects_status(request.headers()));
     let inner_claims = &InnerClaims::default();
     let answering = async {
-        let answer = inner(request).await?;
+        let answer = match key_for_flows {
+            None => inner(request).await?,
+            Some(key) => match RequestFlows::of(key, async { inner(request).await }).await {
+                (answer, None) => answer?,
+                (_, Some(unended)) => return Ok(of_unended_flow(unended)),
+            },
+        };
         // The claim must be completed while the client still waits. If the client has given up, only the record waits.
         let in_time = env::after(begun, settings.answer_within / 10 * 9);
         let until = if env.now() < in_time { in_time } else { env::after(begun, settings.give_up) };
@@ -121,8 +130,13 @@ where
         unsent = Some(answer);
     }
 
+    // Its flows have records of their own.
+    if settings.only_flows && matches!(ending, Ending::Error(_) | Ending::Unknown(_)) {
+        ending = Ending::TryAgain("the service has failed".to_owned());
+    }
     if let Ending::Unknown(why) = &ending
         && !is_shadow
+        && settings.repeat_within.is_none()
     {
         tracing::warn!(
             tenant = &*caller_hash::hide(address.tenant()),
@@ -145,6 +159,32 @@ async fn after_stream(stream: Stream, ending: Ending<Stored>, settings: &Setting
         StreamEnd::Broken => Ending::Unknown("the response broke off while it was streamed".to_owned()),
         StreamEnd::Cancelled => Ending::Unknown("the client hung up, which cancelled the stream".to_owned()),
     }
+}
+
+/// What the client gets while a flow of its request has not ended. The cause is for the service, not for its clients.
+fn of_unended_flow(unended: Unended) -> Read {
+    let pending = |reply, ms| {
+        Problem::new(StatusCode::CONFLICT, reply, "the request has begun, and has not ended yet")
+            .retry_after_ms(ms)
+    };
+    let problem = match unended {
+        Unended::InFlight(after) => {
+            pending("in_flight", u64::try_from(after.as_millis()).unwrap_or(u64::MAX))
+        }
+        // An operator takes longer than a worker.
+        Unended::InDoubt => pending("in_doubt", 60_000),
+        Unended::Mismatch => Problem::new(
+            StatusCode::UNPROCESSABLE_ENTITY,
+            "mismatch",
+            "this key was used with another request",
+        ),
+        Unended::Unavailable => {
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", "the key could not be claimed")
+                .retry_after_ms(0)
+        }
+    };
+    let ending = Ending::TryAgain("a flow of the request has not ended".to_owned());
+    Read { answer: problem.into_response(), ending, redirect: None, stream: None }
 }
 
 fn not_marked() -> Problem {

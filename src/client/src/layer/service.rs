@@ -12,14 +12,14 @@ use crate::execute::{Executed, Fresh, OwnClaim, is_outage, stored};
 use crate::http_rules::calls::look_up;
 use crate::http_rules::decide::Decision;
 use crate::http_rules::fingerprint::Target;
-use crate::http_rules::problem::Problem;
+use crate::http_rules::problem::{Problem, retry_after};
 use crate::http_rules::redirect::Redirect;
 use crate::http_rules::{Place, grpc, key, method, outcome, replay};
 use bytes::Bytes;
 use futures_util::future::{Either, select};
 use hapax_core::limits::RESULT_BYTES;
 use hapax_core::{Address, Key, StateKind, Tenant, TraceParent};
-use http::header::{ACCEPT_ENCODING, EXPECT, ORIGIN};
+use http::header::{ACCEPT_ENCODING, EXPECT, ORIGIN, RETRY_AFTER};
 use http::request::Parts;
 use http::{HeaderMap, Method, Request, Response, StatusCode};
 use std::convert::Infallible;
@@ -331,12 +331,16 @@ impl Shared {
         let request = request.map(Body::from);
         match decision {
             Ok(Decision::Run(own)) => {
-                let pending = Pending { request, share, redirect: claim.redirect, client };
+                let key_for_flows = self.settings.only_flows.then(|| claim.key_for_flows(first_sent));
+                let pending = Pending { request, share, redirect: claim.redirect, client, key_for_flows };
                 self.run_claimed(own, inner, pending, report).await
             }
-            Ok(Decision::Answer(reply, _)) => {
+            Ok(Decision::Answer(reply, witness)) => {
                 report.handled(Handled::by_reply(&reply));
-                Ok(replay::answer(reply, &self.settings.route).map(|body| share.bind(body).into()))
+                let due_in = claim.lookup_due_in(&self.settings, &reply, witness);
+                let mut answer = replay::answer(reply, &self.settings.route);
+                answer.headers_mut().extend(due_in.map(|span| (RETRY_AFTER, retry_after(span))));
+                Ok(answer.map(|body| share.bind(body).into()))
             }
             Err(error) if self.settings.pass_when_unavailable && is_outage(&client, &error) => {
                 tracing::warn!(%error, "running a request unprotected");

@@ -27,9 +27,11 @@
 //! Differences from a real cluster: quotas are not enforced, nothing survives the process, and no node fails unless
 //! [`Cluster::set_reachable`] is called. For tests across processes or languages, run `hapax dev --nodes 1`.
 
+mod crashes;
 mod model;
 mod node;
 
+pub use crashes::{Crash, crash_everywhere};
 pub use hapax_core::policy::{Policy, PolicyTable};
 pub use hapax_core::{Mode, OnLapse, PolicyError};
 

@@ -54,10 +54,19 @@ impl Model {
             {
                 Err(refusal) => read(Reply::Error(refusal)),
                 Ok(Prepared::Answer(reply)) => read(reply),
-                Ok(Prepared::List(ask)) => read(Reply::Page(self.page(&ask, now))),
-                Ok(Prepared::Export(_) | Prepared::Flows(..)) => read(Reply::Error(Refusal::definite(
+                Ok(Prepared::List(ask)) => read(Reply::Page(self.page(&ask, now, |_| true))),
+                Ok(Prepared::Flows(ask, _)) => {
+                    let is_listed = |record: &Record| {
+                        let from = record
+                            .standstill()
+                            .and_then(|it| if ask.only_due { it.due_at } else { Some(it.since) });
+                        from.is_some_and(|from| from.has_passed_at(now))
+                    };
+                    read(Reply::Page(self.page(&ask.list, now, is_listed)))
+                }
+                Ok(Prepared::Export(_)) => read(Reply::Error(Refusal::definite(
                     ErrorCode::Version,
-                    "a cluster for tests has no export, and lists no flows",
+                    "a cluster for tests has no export",
                 ))),
                 Ok(Prepared::Get { address, fingerprint, reads, .. }) => {
                     let found = self.records.0.get(&address);
@@ -85,7 +94,7 @@ impl Model {
         (reply.unwrap_or_else(failed), has_changed)
     }
 
-    fn page(&self, ask: &ListAsk, now: LogTime) -> Page {
+    fn page(&self, ask: &ListAsk, now: LogTime, is_listed: impl Fn(&Record) -> bool) -> Page {
         let is_covered = |address: &Address| {
             ask.tenants.top().is_none_or(|top| top.covers(address.tenant()))
                 && ask.operation.as_ref().is_none_or(|wanted| wanted.as_str() == address.operation())
@@ -98,7 +107,8 @@ impl Model {
             is_wanted.then(|| Row { address: address.clone(), view })
         };
         let found = self.records.0.range::<Address, _>((from, Bound::Unbounded));
-        let mut rows = found.filter(|(address, _)| is_covered(address)).filter_map(row);
+        let mut rows =
+            found.filter(|(address, record)| is_covered(address) && is_listed(record)).filter_map(row);
         let limit = usize::try_from(ask.limit.clamp(1, limits::LIST_ROWS)).unwrap_or(1);
         let page: Vec<Row> = rows.by_ref().take(limit).collect();
         let next = rows.next().and_then(|_| page.last().map(|row| row.address.clone()));

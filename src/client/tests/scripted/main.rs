@@ -7,9 +7,15 @@ mod examples;
 mod executing;
 #[cfg(feature = "tower")]
 mod first_sent;
+#[cfg(feature = "testing")]
+mod flow_cases;
+#[cfg(feature = "testing")]
+mod flows;
 mod holder;
 #[cfg(feature = "tower")]
 mod layer;
+#[cfg(all(feature = "testing", feature = "tower"))]
+mod layer_flows;
 #[cfg(feature = "tower")]
 mod layer_losses;
 #[cfg(feature = "tower")]

@@ -1,0 +1,93 @@
+//! The flows of a request whose handler has no effect outside them.
+//!
+//! Contract: a flow counts as unfinished from its call until it has ended or is known not to have begun. A flow in a task that the
+//! handler spawns is not seen.
+
+use super::error::FlowError;
+use hapax_core::{Address, Fingerprint, Invalid, LogTime, Operation};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+tokio::task_local! {
+    static OF_HANDLER: Arc<RequestFlows>;
+}
+
+/// What a flow without a key takes from its request.
+#[derive(Clone, Debug)]
+pub(crate) struct RequestKey {
+    pub(crate) address: Address,
+    pub(crate) fingerprint: Fingerprint,
+    pub(crate) first_sent: Option<LogTime>,
+}
+
+/// Why the client of a request must not get its handler's response.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Unended {
+    /// It may ask again after this time.
+    InFlight(Duration),
+    InDoubt,
+    Mismatch,
+    Unavailable,
+}
+
+/// The flows of one run of a handler.
+#[derive(Debug)]
+pub(crate) struct RequestFlows {
+    key: RequestKey,
+    /// The operations that have taken that key.
+    taken_by: Mutex<Vec<Operation>>,
+    unended: Mutex<BTreeMap<Address, Unended>>,
+}
+
+impl RequestFlows {
+    /// Runs a handler. Returns its response, and one of its flows that has not ended.
+    pub(crate) async fn of<T>(key: RequestKey, handler: impl Future<Output = T>) -> (T, Option<Unended>) {
+        let flows = Arc::new(Self { key, taken_by: Mutex::default(), unended: Mutex::default() });
+        let response = OF_HANDLER.scope(Arc::clone(&flows), handler).await;
+        let unended = flows.unended.lock().values().next().copied();
+        (response, unended)
+    }
+}
+
+/// The key of this task's request, which each operation may take once.
+pub(super) fn take_key(operation: &Operation) -> Result<RequestKey, Invalid> {
+    let why = "is missing: `execute_in_request` needs the task of a request with a key, under a layer with `only_flows`";
+    let flows = OF_HANDLER.try_with(Arc::clone).map_err(|_| Invalid::new("key", why))?;
+    if flows.key.address.operation() == operation.as_str() {
+        return Err(Invalid::new("operation", "is the layer's, so the flow would wait for its own request"));
+    }
+
+    let mut taken_by = flows.taken_by.lock();
+    if taken_by.contains(operation) {
+        return Err(Invalid::new("key", "is taken: a second `execute_in_request` would replay the first"));
+    }
+    taken_by.push(operation.clone());
+    Ok(flows.key.clone())
+}
+
+/// Makes the call of a flow, and notes for this task's request whether it has ended.
+pub(super) async fn watch<T>(
+    address: &Address,
+    call: impl Future<Output = Result<T, FlowError>>,
+) -> Result<T, FlowError> {
+    let Ok(flows) = OF_HANDLER.try_with(Arc::clone) else { return call.await };
+    // The handler may drop the call, while the flow goes on.
+    flows.unended.lock().insert(address.clone(), Unended::InFlight(Duration::ZERO));
+    let result = call.await;
+
+    let unended = match &result {
+        Err(FlowError::InFlight(it)) => Some(Unended::InFlight(it.retry_after)),
+        Err(FlowError::InDoubt { .. }) => Some(Unended::InDoubt),
+        Err(FlowError::Mismatch(_)) => Some(Unended::Mismatch),
+        // An earlier attempt may have begun it.
+        Err(FlowError::Claim(_)) => Some(Unended::Unavailable),
+        _ => None,
+    };
+    match unended {
+        Some(unended) => flows.unended.lock().insert(address.clone(), unended),
+        None => flows.unended.lock().remove(address),
+    };
+    result
+}

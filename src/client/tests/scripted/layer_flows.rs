@@ -1,0 +1,117 @@
+//! The layer around handlers whose effects are flows, or one call with a window.
+
+use axum::body::{Body, to_bytes};
+use axum::http::{Request, StatusCode};
+use axum::routing::{MethodRouter, post};
+use axum::{Extension, Router};
+use hapax_client::flow::{Failure, FlowError, Run};
+use hapax_client::layer::{IdempotencyLayer, caller};
+use hapax_client::testing::Cluster;
+use hapax_client::{Client, Execution};
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::time::Duration;
+use tower_service::Service as _;
+
+fn layer(client: &Client) -> IdempotencyLayer {
+    IdempotencyLayer::new(client.clone(), "orders")
+        .caller(|request| caller::header(request, "acme", "x-merchant"))
+}
+
+/// The status, `Retry-After` and the body of a response.
+async fn send(handler: &MethodRouter, layer: &IdempotencyLayer, body: &str) -> (u16, bool, String) {
+    let mut routes = Router::new().route("/", handler.clone()).route_layer(layer.clone());
+    let request = Request::post("/").header("x-merchant", "m-1").header("idempotency-key", "k");
+    let (parts, body) = routes
+        .call(request.body(Body::from(body.to_owned())).expect("valid"))
+        .await
+        .expect("an answer")
+        .into_parts();
+    let text = String::from_utf8_lossy(&to_bytes(body, 1 << 20).await.expect("a body")).into_owned();
+    (parts.status.as_u16(), parts.headers.contains_key("retry-after"), text)
+}
+
+/// It fails once after its step.
+async fn pay(mut run: Run, order: String) -> Result<String, Failure> {
+    let paid_by = format!("{order} by attempt {} of {}", run.attempt(), run.address().tenant());
+    let receipt = run.step("psp", |_| async { Ok(paid_by) }).await?;
+    if run.attempt() == 1 { Err("the ledger is away".into()) } else { Ok(receipt) }
+}
+
+#[tokio::test]
+async fn the_client_hears_of_an_unfinished_flow_whatever_the_handler_answers() {
+    let client = Cluster::new().client().await;
+    let flow = client.flow("acme", "pay", pay).unwrap();
+    let handler =
+        post(move |order: String| async move { flow.execute_in_request(&order).await.unwrap_or_default() });
+    let layer = layer(&client).only_flows();
+
+    assert!(matches!(send(&handler, &layer, "tea").await, (409, true, text) if !text.contains("ledger")));
+    assert!(matches!(send(&handler, &layer, "coffee").await, (422, false, _)));
+    for _ in 0..2 {
+        assert_eq!(
+            send(&handler, &layer, "tea").await,
+            (200, false, "tea by attempt 1 of acme/m-1".to_owned())
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_handler_that_gives_up_on_its_flow_has_no_last_word() {
+    let client = Cluster::new().client().await;
+    let slow = async |mut run: Run, _: u32| {
+        let work = |_| async {
+            tokio::time::sleep(Duration::from_secs(2)).await;
+            Ok("paid".to_owned())
+        };
+        run.step("psp", work).await
+    };
+    let flow = client.flow("acme", "pay", slow).unwrap();
+    let handler = post(move || async move {
+        let paid = tokio::time::timeout(Duration::from_millis(1500), flow.execute("order-1", &1)).await;
+        paid.map(Result::unwrap).map_err(|_| StatusCode::PAYMENT_REQUIRED)
+    });
+
+    let layer = layer(&client).only_flows();
+    assert_eq!(send(&handler, &layer, "").await.0, 409);
+    assert_eq!(send(&handler, &layer, "").await.2, "paid");
+}
+
+#[tokio::test]
+async fn a_flow_takes_the_key_of_a_request_only_once_and_only_with_the_option() {
+    for (only_flows, refusals) in [(true, "[false, true]"), (false, "[true, true]")] {
+        let client = Cluster::new().client().await;
+        let flow = client.flow("acme", "pay", async |_, _: u32| Ok(())).unwrap();
+        let handler = post(move || async move {
+            let results = [flow.execute_in_request(&1).await, flow.execute_in_request(&2).await];
+            format!("{:?}", results.map(|it| matches!(it, Err(FlowError::Claim(_)))))
+        });
+        let layer = if only_flows { layer(&client).only_flows() } else { layer(&client) };
+        assert_eq!(send(&handler, &layer, "").await.2, refusals);
+    }
+}
+
+#[tokio::test]
+async fn a_failure_leaves_no_doubt_with_either_option() {
+    type Setting = fn(IdempotencyLayer) -> IdempotencyLayer;
+    let options: [(Setting, u16); 3] = [
+        (|it| it, 409),
+        (IdempotencyLayer::only_flows, 500),
+        (|it| it.repeat_within(Duration::from_hours(1)), 500),
+    ];
+    for (option, retry_gets) in options {
+        let layer = option(layer(&Cluster::new().client().await));
+        let keys = Arc::new(Mutex::new(Vec::new()));
+        let noted = Arc::clone(&keys);
+        let handler = post(move |Extension(run): Extension<Execution>| async move {
+            noted.lock().push(run.step_key());
+            StatusCode::INTERNAL_SERVER_ERROR
+        });
+
+        assert_eq!(
+            [send(&handler, &layer, "").await.0, send(&handler, &layer, "").await.0],
+            [500, retry_gets]
+        );
+        assert!(keys.lock().windows(2).all(|pair| pair[0] == pair[1]));
+    }
+}
