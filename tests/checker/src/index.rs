@@ -21,6 +21,8 @@ pub(crate) struct Index<'h> {
     pub(crate) groups: Vec<Group<'h>>,
     /// The addresses of imports that do not name their request.
     pub(crate) unchecked: HashSet<&'h Name>,
+    /// The addresses for which a flow was asked.
+    pub(crate) flows: HashSet<&'h Name>,
     pub(crate) lineage: Lineage,
     pub(crate) births: Births<'h>,
     defaults: &'h Policy,
@@ -115,7 +117,19 @@ impl<'h> Index<'h> {
             Call::Import(import) if !matches!(import.request, Request::Known(_)) => Some(&import.address),
             _ => None,
         });
-        Self { history, groups, unchecked: unchecked.collect(), lineage, births, defaults }
+        let flows = history.operations.iter().filter_map(|operation| match &operation.call {
+            Call::Claim(claim) if claim.flow.is_some() => Some(&claim.address),
+            _ => None,
+        });
+        Self {
+            history,
+            groups,
+            unchecked: unchecked.collect(),
+            flows: flows.collect(),
+            lineage,
+            births,
+            defaults,
+        }
     }
 
     /// Where an answer stands in the logs of its address: a child's follows its parent's, and reads stand behind what

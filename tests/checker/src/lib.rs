@@ -5,7 +5,7 @@
 //! it, both of which must be content:
 //!
 //! - **scanners**, linear: whether the order and the time that the servers say agree with real time (`scan`);
-//! - **witness replay**, in that order, through a reference model (`witness`).
+//! - **witness replay**, in that order, through a reference model (`witness`); for a flow, through that of its journal (`flows`).
 //!
 //! A history that cannot be decided, or that proves nothing since its faults were not proved or its
 //! phases too thin, is rejected as well.
@@ -14,6 +14,7 @@
 //!
 //! Taken for granted: at the beginning of a history every address is absent.
 
+mod flows;
 pub mod generate;
 pub mod history;
 mod index;

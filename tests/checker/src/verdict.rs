@@ -5,7 +5,7 @@ use crate::index::Index;
 use crate::marks::Marks;
 use crate::report::Report;
 use crate::violation::{Tier, Violation};
-use crate::{scan, witness};
+use crate::{flows, scan, witness};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -109,6 +109,7 @@ pub fn check(history: &History, options: &Options) -> Verdict {
     }
     if options.witness {
         verdict.timed("witness", || witness::check(&index, &mut report));
+        verdict.timed("flows", || flows::check(&index, &mut report));
     }
     verdict.count_replies(history);
     verdict.check_void(history);

@@ -41,6 +41,7 @@ pub mod targets;
 pub use mix::{Settings, Workload};
 pub use recorder::{ClockUs, Recorder, Tally};
 pub use scan::final_scan;
+pub use tap::Tap;
 pub use targets::Targets;
 
 use crate::certificates::everywhere;

@@ -15,9 +15,11 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, DuplexStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 /// The buffer between the client and a relay, and the most that is passed on at a time.
 const PIPE_BYTES: usize = 16 * 1024;
@@ -63,7 +65,7 @@ fn key(nonce: Nonce) -> [u8; 16] {
 
 /// The way of one client to the nodes.
 #[derive(Clone)]
-pub(super) struct Tap(Arc<Shared>);
+pub struct Tap(Arc<Shared>);
 
 struct Shared {
     network: Arc<dyn Network>,
@@ -72,20 +74,28 @@ struct Shared {
     client: Name,
     seen: watch::Sender<Seen>,
     loses_answer: AtomicBool,
+    /// Until then, no byte passes.
+    thaws_at: Mutex<Option<Instant>>,
     /// None once it is closed.
     relays: Mutex<Option<JoinSet<()>>>,
 }
 
 impl Tap {
-    pub(super) fn new(
-        network: Arc<dyn Network>,
-        nodes: Vec<String>,
-        recorder: Arc<Recorder>,
-        client: Name,
-    ) -> Self {
+    /// Records the calls to these nodes as those of `client`.
+    #[must_use]
+    pub fn new(network: Arc<dyn Network>, nodes: Vec<String>, recorder: Arc<Recorder>, client: Name) -> Self {
         let (seen, loses_answer) = (watch::Sender::default(), AtomicBool::new(false));
         let relays = Mutex::new(Some(JoinSet::new()));
-        Self(Arc::new(Shared { network, nodes, recorder, client, seen, loses_answer, relays }))
+        Self(Arc::new(Shared {
+            network,
+            nodes,
+            recorder,
+            client,
+            seen,
+            loses_answer,
+            thaws_at: Mutex::default(),
+            relays,
+        }))
     }
 
     pub(super) fn seen(&self) -> watch::Receiver<Seen> {
@@ -93,12 +103,17 @@ impl Tap {
     }
 
     /// Makes the next answer break its connection instead of reaching the client. It is recorded all the same.
-    pub(super) fn lose_next_answer(&self) {
+    pub fn lose_next_answer(&self) {
         self.0.loses_answer.store(true, Ordering::Relaxed);
     }
 
+    /// Holds back all bytes for so long, as if the client were frozen.
+    pub fn freeze(&self, span: Duration) {
+        *self.0.thaws_at.lock() = Some(Instant::now() + span);
+    }
+
     /// Ends all connections, and refuses new ones.
-    pub(super) async fn close(&self) {
+    pub async fn close(&self) {
         let relays = self.0.relays.lock().take();
         if let Some(mut relays) = relays {
             relays.shutdown().await;
@@ -138,14 +153,15 @@ impl Relay {
         let (from_node, to_node) = tokio::io::split(node);
         tokio::select! {
             biased;
-            _ = pass(from_node, to_client, |frame| self.answer(frame)) => {}
-            _ = pass(from_client, to_node, |frame| self.calls(frame)) => {}
+            _ = pass(&self.tap, from_node, to_client, |frame| self.answer(frame)) => {}
+            _ = pass(&self.tap, from_client, to_node, |frame| self.calls(frame)) => {}
         }
     }
 
     fn calls(&self, frame: &hapax_wire::Frame) -> Option<()> {
         let ToServer::Calls(calls) = ToServer::take(frame).ok()? else { return Some(()) };
-        for call in calls.calls {
+        // A listing of due flows may be stale, and promises nothing.
+        for call in calls.calls.into_iter().filter(|call| !matches!(call.request.ask, Ask::Flows(_))) {
             let begun = self.tap.recorder.begin(&self.tap.client, self.node, 1).pop()?;
             self.tap.seen.send_modify(|seen| seen.sent(&call.request));
             self.unanswered.lock().insert(call.id, (begun, call.request));
@@ -172,6 +188,7 @@ impl Drop for Relay {
 
 /// Passes bytes on, each after `look` has seen the frame that it completes. Ends with either stream, or when `look` says so.
 async fn pass(
+    tap: &Shared,
     mut from: impl AsyncRead + Unpin,
     mut to: impl AsyncWrite + Unpin,
     look: impl Fn(&hapax_wire::Frame) -> Option<()>,
@@ -179,6 +196,10 @@ async fn pass(
     let (mut decoder, mut buffer) = (Decoder::new(limits::CLIENT_FRAME_BYTES), vec![0; PIPE_BYTES]);
     loop {
         let count = from.read(&mut buffer).await.ok().filter(|count| *count > 0)?;
+        let thaws_at = tap.thaws_at.lock().filter(|at| *at > Instant::now());
+        if let Some(at) = thaws_at {
+            tokio::time::sleep_until(at).await;
+        }
         decoder.push(&buffer[..count]);
         while let Some(frame) = decoder.poll().ok()? {
             look(&frame)?;

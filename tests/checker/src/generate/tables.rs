@@ -169,9 +169,7 @@ fn by_token(record: Option<Record>, call: &Call, policy: &Policy, now_ms: u64) -
         Call::Release(release) => (release.token, Reply::Fenced, Reply::Fenced),
         Call::Resolve(resolve) => (resolve.token, Reply::NotInDoubt, Reply::Fenced),
         Call::Forget(forget) => (forget.token, Reply::Forgotten, Reply::Changed),
-        Call::Claim(_) | Call::GiveUp(_) | Call::Get(_) | Call::List(_) | Call::Import(_) => {
-            (0, Reply::Ignored, Reply::Ignored)
-        }
+        _ => (0, Reply::Ignored, Reply::Ignored),
     };
     if named == 0 {
         return (Reply::Ignored, record);
@@ -187,9 +185,7 @@ fn by_token(record: Option<Record>, call: &Call, policy: &Policy, now_ms: u64) -
         Call::Release(_) => released(own, policy, now_ms),
         Call::Resolve(resolve) => resolved(own, resolve, policy, now_ms),
         Call::Forget(forget) => forgotten(own, forget, policy, now_ms),
-        Call::Claim(_) | Call::GiveUp(_) | Call::Get(_) | Call::List(_) | Call::Import(_) => {
-            (Reply::Ignored, Some(own))
-        }
+        _ => (Reply::Ignored, Some(own)),
     }
 }
 

@@ -1,6 +1,6 @@
 //! What was asked.
 
-use super::{Fingerprint, Hash16, Import, Name, Outcome, Payload, StateKind};
+use super::{Fingerprint, FlowClaim, Hash16, Import, Name, Outcome, Payload, ResolveFlow, StateKind, Step};
 use serde::{Deserialize, Serialize};
 
 /// A verb and its arguments.
@@ -27,6 +27,10 @@ pub enum Call {
     List(Box<List>),
     /// Make a record of what happened elsewhere.
     Import(Box<Import>),
+    /// End a step of a flow, and say what comes next.
+    Step(Box<Step>),
+    /// Decide a step of a flow, or the whole of it.
+    ResolveFlow(Box<ResolveFlow>),
 }
 
 impl Call {
@@ -39,7 +43,8 @@ impl Call {
             Self::Complete(_) => "complete",
             Self::Release(_) => "release",
             Self::GiveUp(_) => "give_up",
-            Self::Resolve(_) => "resolve",
+            Self::Resolve(_) | Self::ResolveFlow(_) => "resolve",
+            Self::Step(_) => "step",
             Self::Forget(_) => "forget",
             Self::Get(_) => "get",
             Self::List(_) => "list",
@@ -60,6 +65,8 @@ impl Call {
             Self::Forget(forget) => Some(&forget.address),
             Self::Get(get) => Some(&get.address),
             Self::Import(import) => Some(&import.address),
+            Self::Step(step) => Some(&step.address),
+            Self::ResolveFlow(verdict) => Some(&verdict.address),
             Self::List(_) => None,
         }
     }
@@ -106,6 +113,9 @@ pub struct Claim {
     /// It neither sets the mark nor says that its holder will, so a missing mark proves nothing.
     #[serde(default, skip_serializing_if = "is_false")]
     pub is_plain: bool,
+    /// The flow that it asks for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub flow: Option<FlowClaim>,
 }
 
 /// The digest of one named field of a request.

@@ -34,6 +34,7 @@ mod call;
 mod execution;
 mod fault;
 mod file;
+mod flow;
 mod hash;
 mod header;
 mod import;
@@ -48,6 +49,7 @@ pub use call::{
 pub use execution::Execution;
 pub use fault::{Fault, PlannedFault};
 pub use file::{Writer, read};
+pub use flow::{Begin, FlowClaim, Next, ResolveFlow, Step, StepEnd, StepKind, StepReply};
 pub use hash::{Fingerprint, Hash16};
 pub use header::{ClockBounds, Expectations, Header, Mode, OnLapse, Policy, PolicyRow, Window};
 pub use import::{Import, Imported, Request};

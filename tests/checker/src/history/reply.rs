@@ -1,6 +1,6 @@
 //! What was answered.
 
-use super::{Fingerprint, Hash16, Name, Row, StateKind, View};
+use super::{Fingerprint, Hash16, Name, Row, StateKind, StepReply, View};
 use serde::{Deserialize, Serialize};
 
 /// Every kind of reply of the protocol, an error, or none.
@@ -108,6 +108,8 @@ pub enum Reply {
     Resolved,
     /// resolve: nothing is in doubt under that token.
     NotInDoubt,
+    /// step: what to do about the step that was reached.
+    Step(Box<StepReply>),
     /// The token is dead.
     Fenced,
     /// A verb with a shadow's token.
@@ -161,6 +163,7 @@ impl Reply {
             Self::Released => "released",
             Self::Resolved => "resolved",
             Self::NotInDoubt => "not_in_doubt",
+            Self::Step(_) => "step",
             Self::Fenced => "fenced",
             Self::Ignored => "ignored",
             Self::Forgotten => "forgotten",

@@ -33,7 +33,7 @@ impl<'h> Model<'h> {
             Call::Release(release) => release.token,
             Call::Resolve(resolve) => resolve.token,
             Call::Forget(forget) => forget.token,
-            Call::Claim(_) | Call::GiveUp(_) | Call::Get(_) | Call::List(_) | Call::Import(_) => return,
+            _ => return,
         };
         if token == 0 {
             return accept(event, Effect::Keep(Reply::Ignored), cell, now, out);
@@ -66,7 +66,7 @@ impl<'h> Model<'h> {
                 Call::Release(release) => self.release(&cell, &record, release, now),
                 Call::Resolve(resolve) => self.resolve(&cell, &record, resolve, now),
                 Call::Forget(forget) => self.forget(&cell, &record, forget, now),
-                Call::Claim(_) | Call::GiveUp(_) | Call::Get(_) | Call::List(_) | Call::Import(_) => return,
+                _ => return,
             };
             accept(event, effect, &cell, now, out);
         }

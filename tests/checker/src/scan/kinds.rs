@@ -1,7 +1,7 @@
 //! Each verb is answered by its own replies, and each error code is used as the protocol says.
 
 use super::Found;
-use crate::history::{Basis, Call, Class, ErrorCode, Granted, Operation, Reply, StateKind};
+use crate::history::{Basis, Call, Class, ErrorCode, FlowClaim, Granted, Operation, Reply, StateKind};
 use crate::index::Index;
 use crate::model::PLACE_MAX;
 
@@ -15,7 +15,10 @@ pub(super) fn wrong(index: &Index<'_>, operation: &Operation) -> Found {
 }
 
 fn wrong_kind(operation: &Operation) -> Found {
-    let own: &[&str] = match operation.call {
+    let own: &[&str] = match &operation.call {
+        Call::Claim(claim) if claim.flow == Some(FlowClaim::Resume) && operation.reply == Reply::Changed => {
+            return None;
+        }
         Call::Claim(_) => &[
             "granted",
             "in_flight",
@@ -32,7 +35,17 @@ fn wrong_kind(operation: &Operation) -> Found {
         Call::Complete(_) => &["completed", "already_completed", "conflict", "fenced", "ignored"],
         Call::Release(_) => &["released", "fenced", "ignored"],
         Call::GiveUp(_) => &["released", "fenced"],
-        Call::Resolve(_) => &["resolved", "not_in_doubt", "fenced", "ignored"],
+        Call::Step(_) => &[
+            "step",
+            "completed",
+            "already_completed",
+            "conflict",
+            "released",
+            "in_flight",
+            "in_doubt",
+            "fenced",
+        ],
+        Call::Resolve(_) | Call::ResolveFlow(_) => &["resolved", "not_in_doubt", "fenced", "ignored"],
         Call::Forget(_) => &["forgotten", "changed", "ignored"],
         Call::Import(_) => &["imported", "exists", "too_old"],
         Call::Get(_) => &["state"],

@@ -19,6 +19,10 @@ pub(super) fn wrong(index: &Index<'_>, operation: &Operation) -> Found {
         };
         return rows.iter().any(outside).then_some((TENANT, "a row outside of what was listed"));
     }
+    // The results of a flow name no owner: the model of its journal knows who has sent them.
+    if operation.call.address().is_some_and(|address| index.flows.contains(address)) {
+        return None;
+    }
     let (outcome, checkpoint) = shown(&operation.reply);
     // What was not kept cannot say whose it was.
     let result = outcome.filter(|outcome| !outcome.omitted).map(|outcome| &outcome.result);

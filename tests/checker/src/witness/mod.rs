@@ -60,10 +60,10 @@ struct Loose<'h> {
     kind: usize,
 }
 
-/// Replays all addresses.
+/// Replays all addresses but those of flows.
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     let bounds = Bounds::new(index.history);
-    for group in &index.groups {
+    for group in index.groups.iter().filter(|group| !index.flows.contains(group.address)) {
         Replay::new(index, group, &bounds).run(group, STATES_MAX, report);
     }
 }

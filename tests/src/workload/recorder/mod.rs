@@ -1,5 +1,6 @@
 //! Records what was asked and answered, in memory or straight into a file.
 
+mod flows;
 mod header;
 mod imports;
 mod translate;

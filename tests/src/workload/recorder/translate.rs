@@ -1,5 +1,6 @@
 //! From what was said over the wire to what histories hold.
 
+use super::flows;
 use super::imports::import;
 use crate::workload::payload::{address_name, fingerprint_of, payload, some_payload};
 use hapax_checker::history::{self as to, Hash16, Name};
@@ -36,6 +37,7 @@ pub(super) fn call(asked: &Ask) -> to::Call {
             expect: ask.revision.and_then(Revision::expect),
             mark: ask.mark,
             is_plain: !ask.mark && !ask.resumable,
+            flow: ask.flow.map(flows::claim),
         })),
         Ask::Renew(ask) => to::Call::Renew(to::Renew {
             address,
@@ -89,9 +91,9 @@ pub(super) fn call(asked: &Ask) -> to::Call {
             wait_ms: ask.wait_ms,
             stale: ask.stale,
         }),
-        Ask::Step(_) | Ask::ResolveFlow(_) | Ask::Flows(_) => {
-            unreachable!("flows have a history of their own")
-        }
+        Ask::Step(ask) => to::Call::Step(Box::new(flows::step(address, &ask.call))),
+        Ask::ResolveFlow(ask) => to::Call::ResolveFlow(Box::new(flows::verdict(address, ask))),
+        Ask::Flows(_) => unreachable!("the tap leaves it out"),
         Ask::Import(ask) => to::Call::Import(Box::new(import(ask))),
         Ask::List(ask) | Ask::Export(ExportAsk { list: ask, .. }) => to::Call::List(Box::new(to::List {
             shard: ask.shard,
@@ -141,8 +143,9 @@ pub(super) fn reply(reply: &Reply) -> to::Reply {
         Reply::RevisionConflict(it) => to::Reply::RevisionConflict { current: it.current },
         Reply::Imported(it) => to::Reply::Imported { state: state(*it) },
         Reply::Exists(it) => to::Reply::Exists { state: state(it.state), same: it.same },
-        // Histories hold no exports and no steps, and the load asks for none.
-        Reply::Exported(_) | Reply::Step(_) => to::Reply::None,
+        // Histories hold no exports, and the load asks for none.
+        Reply::Exported(_) => to::Reply::None,
+        Reply::Step(it) => to::Reply::Step(Box::new(flows::reply(it))),
         Reply::Renewed(it) => to::Reply::Renewed {
             deadline_ms: it.deadline.0,
             lease_left_ms: it.lease_left_ms,

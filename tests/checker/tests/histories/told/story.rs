@@ -26,6 +26,7 @@
 //!   revision`. `rejected`, `error`: the class of an outcome. `completed doubt`: an error that leaves a revision in doubt,
 //!   `anew` from now on although its lease had lapsed.
 //! - `import STATE …` is explained in `imports.rs`; a view of its record says `imported`.
+//! - the lines about flows are explained in `flows.rs`.
 //! - `claim n1 mark not_after N [waits]`: a marking claim; its grant says `marked`, or `untold` if the recorder lacks the field.
 //!   `plain`: a claim that says nothing about the mark.
 //!   `give_up n1`: its release by the nonce. `stranger`: by another principal.
@@ -37,6 +38,7 @@
 //!
 //! Lease 1000 ms, retention 10 s, memory 20 s, abandoned 5 s; log time is real time plus 1000 s.
 
+mod flows;
 mod imports;
 
 use hapax_checker::Tier;
@@ -312,6 +314,8 @@ impl Teller {
                     expect: number(words, "expect"),
                     mark: words.contains(&"mark"),
                     is_plain: words.contains(&"plain"),
+                    flow: (words.contains(&"flow").then_some(FlowClaim::Steps))
+                        .or(words.contains(&"resume").then_some(FlowClaim::Resume)),
                     wait_ms: if words.contains(&"waits") { 1000 } else { 0 },
                     ..Claim::default()
                 }))
@@ -357,6 +361,8 @@ impl Teller {
                 wait_ms: if words.contains(&"waits") { 1000 } else { 0 },
                 stale: words.contains(&"stale"),
             }),
+            "step" => Call::Step(Box::new(self.step(address, words))),
+            "verdict" => Call::ResolveFlow(Box::new(self.verdict(address, words))),
             "import" => Call::Import(Box::new(self.import(words))),
             "list" => Call::List(Box::new(List {
                 shard: 0,
@@ -416,6 +422,7 @@ impl Teller {
             "in_flight" => {
                 Reply::InFlight { attempt, lease_left_ms: self.deadline_ms.saturating_sub(now), revision }
             }
+            "run" | "look_up" | "replay" | "fail" => Reply::Step(Box::new(self.step_reply(words, call))),
             "superseded" => Reply::Superseded { current },
             "revision_conflict" => Reply::RevisionConflict { current: current.unwrap() },
             "imported" | "exists" => self.imported(words, call, witness),
@@ -459,10 +466,14 @@ impl Teller {
                 Reply::Completed { late: words.contains(&"late"), expires_at_ms: self.deadline_ms }
             }
             "completed" => {
-                let Call::Complete(complete) = call else { panic!("completed what is no complete") };
-                let ms = if complete.outcome.class == Class::Error { 500 } else { 10_000 };
+                let outcome = match call {
+                    Call::Complete(complete) => &complete.outcome,
+                    Call::Step(step) if let Next::Complete(outcome) = &step.next => outcome,
+                    _ => panic!("completed what is no complete"),
+                };
+                let ms = if outcome.class == Class::Error { 500 } else { 10_000 };
                 for name in ["r1", "r2", "r3", "r1~", "r1~~", "r1!", "r1?"] {
-                    if complete.outcome.result.digest == Hash16::of(name.as_bytes()) {
+                    if outcome.result.digest == Hash16::of(name.as_bytes()) {
                         self.kept.insert(name.to_owned(), (now, now + ms));
                     }
                 }
