@@ -13,12 +13,15 @@ phase_fixed_seeds() {
     simulate dev run --seeds 0..1500 --budget "$(length FIXED_SIM_SECONDS)s"
     simulate dev run --regions --seconds 40 --seeds 200..210
     simulate dev run --splits --seeds 0..6
+    simulate dev run --flows --splits --seconds 30 --seeds 0..4
+    simulate dev run --flows --regions --seconds 30 --seeds 0..4
 }
 
 # The simulator's own tests, and the same trace from the same seed.
 phase_simulator_tests() {
     simulate release determinism --seeds "$SEED..$((SEED + 4))" --seconds 30
     simulate release determinism --regions --seeds "$SEED..$((SEED + 2))" --seconds 15
+    simulate release determinism --flows --seeds "$SEED..$((SEED + 2))" --seconds 15
     cd tests/sim || return
     cargo fmt --check
     CARGO_TARGET_DIR=$CI_DIR/clippy cargo clippy -q --all-targets --locked -- -D warnings
@@ -42,6 +45,13 @@ phase_split_seeds() {
     budget=$(length SPLIT_SIM_SECONDS)s
     simulate release run --splits --seeds "$seeds" --budget "$budget"
     simulate release run --splits --regions --seconds 40 --seeds "$seeds" --budget "$budget"
+}
+
+phase_flow_seeds() {
+    local seeds=$SEED..$((SEED + 100000)) budget
+    budget=$(length FLOW_SIM_SECONDS)s
+    simulate release run --flows --splits --seeds "$seeds" --budget "$budget"
+    simulate release run --flows --splits --regions --seconds 40 --seeds "$seeds" --budget "$budget"
 }
 
 # Every kind of fault on a real cluster, judged by the history checker. A void run (status 3), in which nothing was wrong but a

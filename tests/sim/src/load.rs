@@ -10,6 +10,7 @@ use crate::entropy::Seeded;
 use crate::host::client_addr;
 use crate::network::SimNetwork;
 use crate::oracle::Oracle;
+use crate::payments::Payments;
 use crate::plan::Plan;
 use crate::random::Random;
 use crate::trace;
@@ -53,6 +54,8 @@ pub struct Load {
     pub phase: Cell<Phase>,
     /// What the workers asked and heard.
     pub recorder: Arc<Recorder>,
+    /// The flows, if the run has them.
+    pub payments: Option<Rc<Payments>>,
     /// What the callers were told.
     pub oracle: RefCell<Oracle>,
     /// Shards that acknowledged a write since this was last cleared.
@@ -74,9 +77,13 @@ pub struct Load {
 impl Load {
     /// Nothing was done so far.
     #[must_use]
-    pub fn new(header: Header) -> Rc<Self> {
+    pub fn new(header: Header, plan: &Plan, has_flows: bool) -> Rc<Self> {
+        let (has_wrong_clocks, nodes) = (header.has_wrong_clocks, (0..plan.nodes).map(client_addr).collect());
+        let recorder = Recorder::in_memory(header, Arc::new(order_us()));
         Rc::new(Self {
-            recorder: Recorder::in_memory(header, Arc::new(order_us())),
+            payments: has_flows
+                .then(|| Payments::new(plan.seed, has_wrong_clocks, Arc::clone(&recorder), vec![nodes])),
+            recorder,
             phase: Cell::new(Phase::Work),
             oracle: RefCell::default(),
             served: RefCell::default(),
@@ -133,6 +140,9 @@ pub async fn run(plan: Rc<Plan>, load: Rc<Load>) -> turmoil::Result {
         tokio::task::spawn_local(caller.run());
     }
     tokio::task::spawn_local(Caller::new(&plan, &load, plan.callers).recover());
+    if let Some(payments) = load.payments.clone() {
+        tokio::task::spawn_local(payments.run());
+    }
     work(&plan, &load).await;
     std::future::pending().await
 }
@@ -209,7 +219,7 @@ impl Caller {
             tracing::warn!(target: "sim", text, "shard recover");
             Ok(())
         };
-        let mut may_have_gap = false;
+        let (mut may_have_gap, mut empty) = (false, false);
         loop {
             self.think(1_000).await;
             let lost = self.load.lost.borrow().clone();
@@ -227,8 +237,11 @@ impl Caller {
             let patience =
                 Duration::from_millis(if is_hasty { self.random.between(3_000, 9_000) } else { 30_000 });
             let client = self.connect(Duration::from_secs(3)).await;
-            let ended = tokio::time::timeout(patience, Box::pin(recover_all(&client, lost, &tell))).await;
+            let ended =
+                tokio::time::timeout(patience, Box::pin(recover_all(&client, lost, empty, &tell))).await;
             let ended = ended.map(|it| it.map_err(|error| error.to_string()));
+            // A split that began after the disaster may have put its child on a lost node. The child has served nothing.
+            empty |= matches!(&ended, Ok(Err(why)) if why.contains("Its split has not ended"));
             tracing::warn!(target: "sim", ?ended, "shard recover");
         }
     }

@@ -6,7 +6,7 @@
 //! configuration upwards (`Running::start`). The load is that of the whole-system tests, judged by the
 //! history checker, and callers with the product's own client beside it. A seed decides everything;
 //! running it twice gives the same trace, which `determinism` checks. With `--regions`, a seed runs several
-//! clusters that share a route, under a load and a judge of their own.
+//! clusters that share a route, under a load and a judge of their own. `--flows` adds [`payments`] to either.
 
 mod clock;
 mod entropy;
@@ -20,6 +20,7 @@ mod load;
 mod machine;
 mod network;
 mod oracle;
+mod payments;
 mod plan;
 mod random;
 mod regions;

@@ -10,6 +10,7 @@
 //! checker only up to the loss, since a recovery marks running claims and restarts log time, which its model lacks.
 
 use crate::load::{Load, Phase};
+use crate::payments::FINISH_WITHIN_MS;
 use crate::plan::Plan;
 use crate::site::Site;
 use crate::trace;
@@ -54,15 +55,18 @@ pub struct Setup {
     /// The shards split meanwhile.
     #[arg(long)]
     pub splits: bool,
+    /// Payments run as flows meanwhile.
+    #[arg(long)]
+    pub flows: bool,
 }
 
 impl Setup {
     /// The arguments that ask for it.
     #[must_use]
     pub fn arguments(self) -> Vec<String> {
-        let regions = self.regions.then(|| "--regions".to_owned());
-        let splits = self.splits.then(|| "--splits".to_owned());
-        ["--seconds".to_owned(), self.seconds.to_string()].into_iter().chain(regions).chain(splits).collect()
+        let flags = [(self.regions, "--regions"), (self.splits, "--splits"), (self.flows, "--flows")];
+        let flags = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag.to_owned());
+        ["--seconds".to_owned(), self.seconds.to_string()].into_iter().chain(flags).collect()
     }
 }
 
@@ -144,6 +148,8 @@ pub struct Verdict {
     pub faults: BTreeMap<String, Kind>,
     /// With regions: how often each thing happened.
     pub happened: BTreeMap<String, u64>,
+    /// With flows: the same of the payments.
+    pub payments: BTreeMap<String, u64>,
 }
 
 thread_local! {
@@ -206,7 +212,7 @@ struct Run {
 impl Run {
     fn new(seed: u64, setup: Setup) -> anyhow::Result<Self> {
         let plan = Rc::new(Plan::of(seed, setup));
-        let load = Load::new(judge::header(&plan)?);
+        let load = Load::new(judge::header(&plan)?, &plan, setup.flows);
         let site = Site::build(&plan, &load);
         let verdict = Verdict { seed, ..Verdict::default() };
         Ok(Self { plan, load, site, verdict, began: Instant::now() })
@@ -246,6 +252,7 @@ impl Run {
         longer_ms += self.verdict.served_after_ms.min(recover_ms);
         self.load.phase.set(Phase::Work);
         self.load.recorder.set_phase(history::Phase::Healed);
+        self.load.payments.iter().for_each(|payments| payments.finish());
         while self.site.now_ms() < self.plan.end_ms + longer_ms {
             self.site.step()?;
         }
@@ -259,6 +266,7 @@ impl Run {
         if self.wait(REST_WITHIN_MS, |run| run.load.busy.get() == 0)?.is_none() {
             self.fail("a client's call outlived its deadline");
         }
+        self.wait(FINISH_WITHIN_MS, |run| run.load.payments.iter().all(|payments| payments.is_finished()))?;
         let until_ms = healed_at_ms + SETTLE_WITHIN_MS;
         let settled =
             |run: &Self| run.site.now_ms().is_multiple_of(LOOK_MS) && run.site.unsettled().is_none();
@@ -369,6 +377,7 @@ impl Run {
         let oracle = load.oracle.borrow();
         verdict.failures.extend(oracle.violations.iter().cloned());
         verdict.failures.extend(site.invariants.violations.iter().cloned());
+        load.payments.iter().for_each(|payments| payments.judge(&mut verdict));
         let changes = site.events.clone().into_iter().chain(site.invariants.counts());
         verdict.changes = changes.map(|(kind, count)| (kind.to_owned(), count)).collect();
         verdict.answered = oracle.answered;

@@ -1,7 +1,7 @@
 //! Many seeds on a few threads, with progress, a summary and a ledger.
 
-use crate::regions;
 use crate::run::{Kind, Setup, Verdict};
+use crate::{payments, regions};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write as _;
@@ -65,9 +65,11 @@ pub struct Summary {
     changes: BTreeMap<String, usize>,
     /// With regions: how often each thing happened, and in how many seeds.
     happened: BTreeMap<String, (u64, u64)>,
+    /// With flows: how often each thing happened to the payments.
+    payments: BTreeMap<String, u64>,
 }
 
-/// So many seeds with regions must have shown all of [`regions::NEEDED`].
+/// So many seeds with regions must have shown all of [`regions::NEEDED`], and with flows all of [`payments::NEEDED`].
 const ENOUGH_SEEDS: u64 = 20;
 /// Between two lines of progress.
 const PROGRESS: Duration = Duration::from_secs(10);
@@ -208,6 +210,9 @@ impl Summary {
         for (kind, count) in &verdict.changes {
             *self.changes.entry(kind.clone()).or_default() += count;
         }
+        for (what, count) in &verdict.payments {
+            *self.payments.entry(what.clone()).or_default() += count;
+        }
         for (what, count) in &verdict.happened {
             let (sum, seeds) = self.happened.entry(what.clone()).or_default();
             (*sum, *seeds) = (*sum + count, *seeds + u64::from(*count > 0));
@@ -269,11 +274,16 @@ impl Summary {
             || !self.missing().is_empty()
     }
 
-    /// What never happened in many seeds with regions.
+    /// What never happened in many seeds with regions or flows.
     fn missing(&self) -> Vec<&'static str> {
-        let is_due = !self.happened.is_empty() && self.seeds >= ENOUGH_SEEDS;
-        let is_missing = |what: &&str| is_due && self.happened.get(*what).is_none_or(|(sum, _)| *sum == 0);
-        regions::NEEDED.into_iter().filter(is_missing).collect()
+        let is_missing = |what: &&str| self.happened.get(*what).is_none_or(|(sum, _)| *sum == 0);
+        match self.payments.is_empty() {
+            _ if self.seeds < ENOUGH_SEEDS => return Vec::new(),
+            true => {
+                regions::NEEDED.into_iter().filter(is_missing).filter(|_| !self.happened.is_empty()).collect()
+            }
+            false => payments::NEEDED.into_iter().filter(|what| !self.payments.contains_key(*what)).collect(),
+        }
     }
 
     fn tell_of_regions(&self) {
@@ -281,7 +291,6 @@ impl Summary {
         for (what, (sum, seeds)) in &self.happened {
             say(&format!("{what:<32}{sum:>9}{seeds:>9}"));
         }
-        self.missing().iter().for_each(|what| say(&format!("void: never happened: {what}")));
         let slowest = |spans: &[u64]| spans.iter().max().copied().unwrap_or(0);
         say(&format!(
             "at worst, both regions served {} ms after the heal, and agreed {} ms after the load; failed: {:?}",
@@ -293,6 +302,10 @@ impl Summary {
 
     /// Says what came of it.
     pub fn tell(&mut self) {
+        if !self.payments.is_empty() {
+            say(&format!("payments: {:?}", self.payments));
+        }
+        self.missing().iter().for_each(|what| say(&format!("void: never happened: {what}")));
         if !self.happened.is_empty() {
             return self.tell_of_regions();
         }

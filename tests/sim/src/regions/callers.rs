@@ -9,8 +9,10 @@ use super::site::{Counts, hosts};
 use crate::clock::ClientClock;
 use crate::entropy::Seeded;
 use crate::network::SimNetwork;
+use crate::payments::Payments;
 use crate::random::Random;
 use crate::trace;
+use hapax_checker::history::Header;
 use hapax_client::env::{Clock as _, Env};
 use hapax_client::{Client, ClientConfig};
 use hapax_core::command::ForgetMode;
@@ -21,9 +23,11 @@ use hapax_core::{
     Address, Ask, Basis, Fields, LogTime, Metadata, Mode, Outcome, OutcomeClass, Payload, Policy,
     PolicyTable, Reason, Reply, Request, Revision, Token,
 };
+use hapax_tests::workload::Recorder;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 const CALLERS: u64 = 8;
@@ -114,14 +118,34 @@ pub struct Shop {
     pub events: RefCell<Vec<Event>>,
     /// Their replies by kind.
     pub counts: Counts,
+    /// The flows, if the run has them.
+    pub payments: Option<Rc<Payments>>,
     orders: RefCell<Vec<Order>>,
     ledger: RefCell<BTreeMap<(Key, Option<u64>), Account>>,
     /// Completions that are yet to be forgotten.
     private: RefCell<Vec<(Order, Token, String)>>,
 }
 
+impl Shop {
+    /// Only the ledger judges its flows: the checker knows no regions, so their history is dropped.
+    #[must_use]
+    pub fn new(plan: &Plan, has_flows: bool) -> Rc<Self> {
+        let recorder = || Recorder::in_memory(Header::new("regions", plan.seed), Arc::new(|| 0));
+        let clusters = [0, 1].map(|region| addresses(plan, region).collect()).into();
+        let payments = has_flows.then(|| Payments::new(plan.seed, false, recorder(), clusters));
+        Rc::new(Self { payments, ..Self::default() })
+    }
+}
+
+fn addresses(plan: &Plan, region: usize) -> impl Iterator<Item = String> {
+    hosts(plan, region).map(|host| format!("{host}:7401"))
+}
+
 /// Runs the callers for ever.
 pub async fn run(plan: Rc<Plan>, shop: Rc<Shop>) -> turmoil::Result {
+    if let Some(payments) = shop.payments.clone() {
+        tokio::task::spawn_local(payments.run());
+    }
     for number in 0..CALLERS {
         let name = format!("caller-{number}");
         let mut random = Random::of(plan.seed, &name);
@@ -144,7 +168,7 @@ async fn connect(plan: &Plan, region: usize, env: &Env) -> Client {
 }
 
 async fn try_connect(plan: &Plan, region: usize, env: &Env) -> Option<Client> {
-    let mut config = ClientConfig::new(hosts(plan, region).map(|host| format!("{host}:7401")));
+    let mut config = ClientConfig::new(addresses(plan, region));
     config.timeout = Duration::from_millis(700);
     config.retry_backoff = (Duration::from_millis(100), Duration::from_millis(400));
     Client::connect_in(config, env.clone()).await.ok()

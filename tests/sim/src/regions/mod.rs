@@ -16,6 +16,7 @@ mod watch;
 
 pub use plan::Plan;
 
+use crate::payments::FINISH_WITHIN_MS;
 use crate::run::{Setup, Verdict};
 use crate::trace;
 use callers::{Shop, key_of};
@@ -49,7 +50,7 @@ pub const NEEDED: [&str; 11] = [
 const WITHIN_MS: u64 = 60_000;
 /// How often a wait looks at its condition, ms: each tick divides it.
 const LOOK_MS: u64 = 500;
-/// How often the operator acknowledges the conflicts of entities and watched keys, ms.
+/// How often the operator acknowledges the conflicts of entities, watched keys and flows, ms.
 const ACKNOWLEDGE_MS: u64 = 3_000;
 /// The failures of a seed that are shown.
 const FAILURES_MAX: usize = 6;
@@ -57,13 +58,14 @@ const FAILURES_MAX: usize = 6;
 /// Runs a seed on this thread.
 #[must_use]
 pub fn run(seed: u64, setup: Setup) -> Verdict {
-    let (plan, shop) = (Rc::new(Plan::of(seed, setup)), Rc::<Shop>::default());
+    let plan = Rc::new(Plan::of(seed, setup));
+    let shop = Shop::new(&plan, setup.flows);
     let (site, watch) = (Site::build(&plan, &shop), Watch::new(&plan));
     let verdict = Verdict { seed, ..Verdict::default() };
     let splits = Splits::new(&plan);
     let mut run =
         Run { plan, shop, site, watch, splits, settled: Arc::default(), accepted_ms: None, verdict };
-    match run.phases() {
+    match run.phases().and_then(|history| run.finish_payments().map(|()| history)) {
         Ok(history) => run.sum_up(&history),
         Err(error) => {
             // A repair may be stuck because a key has run twice, which is the worse news.
@@ -72,7 +74,8 @@ pub fn run(seed: u64, setup: Setup) -> Verdict {
             run.verdict.failures.push(format!("{error:#}"));
         }
     }
-    let Run { site, mut verdict, .. } = run;
+    let Run { site, shop, mut verdict, .. } = run;
+    shop.payments.iter().for_each(|payments| payments.judge(&mut verdict));
     verdict.failures.truncate(FAILURES_MAX);
     (verdict.simulated_ms, verdict.delivered) = (site.now_ms(), trace::ways().delivered());
     drop(site);
@@ -118,6 +121,16 @@ impl Run {
         self.converge()
     }
 
+    fn finish_payments(&mut self) -> anyhow::Result<()> {
+        let Some(payments) = self.shop.payments.clone() else { return Ok(()) };
+        payments.finish();
+        let until_ms = self.site.now_ms() + FINISH_WITHIN_MS;
+        while !payments.is_finished() && self.site.now_ms() < until_ms {
+            self.step_to(self.site.now_ms() + LOOK_MS)?;
+        }
+        Ok(())
+    }
+
     /// Waits for a grant through each region, and for the gap to close; returns how long the grants took, ms.
     fn serve_again(&mut self) -> anyhow::Result<u64> {
         let healed = self.site.now_ms();
@@ -143,7 +156,9 @@ impl Run {
 
     fn close_shop(&mut self) -> anyhow::Result<()> {
         self.shop.regions.set(0);
-        self.require("a call outlived its deadline", |run| run.shop.busy.get() == 0)
+        self.require("a call outlived its deadline", |run| {
+            run.shop.busy.get() == 0 && run.shop.payments.iter().all(|it| it.is_at_rest())
+        })
     }
 
     /// Closes the shop, and waits until the regions agree; returns what they have.
@@ -207,6 +222,14 @@ impl Run {
         let settled = Arc::clone(&self.settled);
         self.site.spawn(self.watch.home(), |node| async move {
             let all = Box::pin(node.regions().conflicts(&prefix(), None, 200)).await.unwrap_or_default();
+            for conflict in all.iter().filter(|it| key_of(&it.address).is_none()) {
+                for run in &conflict.others.losers {
+                    let done =
+                        Box::pin(node.regions().settle(conflict.address.clone(), run.token, false, |_| true))
+                            .await;
+                    counts.add("orders: ack of a flow", u64::from(done == Ok(true)));
+                }
+            }
             for conflict in &all {
                 let Some(key @ (Kind::Entity | Kind::Watched, _)) = key_of(&conflict.address) else {
                     continue;
@@ -231,11 +254,11 @@ impl Run {
         });
     }
 
-    /// In two seeds of three, the operator accepts the loss of each failover.
+    /// In two seeds of three, the operator accepts the loss of each failover. That would let a lost payment run again.
     fn accept_failover(&mut self) {
         let home = self.watch.home();
         let has_loss = self.watch.routes_in(home).any(|it| it.gap.is_some_and(Gap::is_shown));
-        if has_loss && !self.plan.seed.is_multiple_of(3) {
+        if has_loss && !self.plan.seed.is_multiple_of(3) && self.shop.payments.is_none() {
             self.accept_loss(home);
         }
     }
@@ -258,6 +281,11 @@ impl Run {
     }
 
     fn step_to(&mut self, until_ms: u64) -> anyhow::Result<()> {
+        let is_finishing = self.shop.payments.iter().any(|payments| payments.is_finishing());
+        let open =
+            if is_finishing { 2 } else { self.shop.regions.get() * usize::from(!self.shop.is_doomed.get()) };
+        self.shop.payments.iter().for_each(|payments| payments.open.set(open));
+
         while self.site.now_ms() < until_ms {
             self.site.step()?;
             self.watch.look(&self.site, &self.plan);
@@ -265,10 +293,7 @@ impl Run {
                 self.splits.order(&mut self.site);
                 self.accept_failover();
             }
-            if self.shop.regions.get() == 2
-                && !self.shop.is_doomed.get()
-                && self.site.now_ms().is_multiple_of(ACKNOWLEDGE_MS)
-            {
+            if open == 2 && self.site.now_ms().is_multiple_of(ACKNOWLEDGE_MS) {
                 self.acknowledge();
             }
         }

@@ -105,16 +105,17 @@ pub(super) struct RecoverArgs {
 /// Shows a text to the operator.
 type Print<'a> = &'a dyn Fn(&str) -> std::io::Result<()>;
 
-/// Does what `hapax shard recover all --lost … --yes` does, through a given client; returns the recovered shards.
+/// Does what `hapax shard recover all --lost … [--empty] --yes` does, through a given client; returns the recovered shards.
 ///
 /// # Errors
 /// What the command would print. It may be called again.
 pub async fn recover_all(
     client: &Client,
     lost: Vec<String>,
+    empty: bool,
     print: Print<'_>,
 ) -> anyhow::Result<BTreeSet<u32>> {
-    RecoverArgs { shard: Shards::All, lost, from: None, empty: false, yes: true }.recover(client, print).await
+    RecoverArgs { shard: Shards::All, lost, from: None, empty, yes: true }.recover(client, print).await
 }
 
 impl RecoverArgs {
