@@ -81,7 +81,11 @@ class Decorated:
                 return _returned(await self._start(self._prepare(args, kwargs)))
 
         def iterate_async(*args: Any, **kwargs: Any) -> AsyncIterator[Any]:
-            return _items(lambda: self._start(self._prepare(args, kwargs)))
+            async def execute() -> Executed[Any]:
+                with self._around():
+                    return await self._start(self._prepare(args, kwargs))
+
+            return _items(execute)
 
         chosen: Callable[..., Any] = call
         if any(map(inspect.isasyncgenfunction, self._declared)):

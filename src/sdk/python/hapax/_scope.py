@@ -37,8 +37,13 @@ class RequestScope(Scope):
         self.execution: Any = None
         #: The operations of the flows that have taken its key.
         self.flows: set[str] = set()
-        #: Why one of its flows has not ended.
-        self.unfinished: Any = None
+        #: For each call of a flow that is not known to have ended: why.
+        self.unended: dict[object, Any] = {}
+
+    @property
+    def unfinished(self) -> Any:
+        """Why one of its flows has not ended, or None."""
+        return next(reversed(self.unended.copy().values()), None)
 
 
 _scopes: ContextVar[tuple[Scope, ...]] = ContextVar("hapax_scopes", default=())

@@ -154,7 +154,10 @@ class TransactionAttempt(Attempt):
 
     def _record(self, run: Run, end: End, cause: Exception | None) -> Executed[Any]:
         if why := end.get("nothing_happened"):
-            run._release(why, nothing_happened=True)
+            try:
+                run._end("release", reason=why, unknown=False)
+            except HapaxError as unsure:  # Another attempt may have taken the key over, and committed.
+                raise InFlight({"reply": "in_flight", "detail": f"{why}; then: {unsure}"}) from cause
             raise TryAgain({"reply": "try_again", "detail": why}) from cause
 
         stored = {**end, "metadata": {"content_type": None, **end["metadata"]}}

@@ -14,7 +14,7 @@ from .._routed import refuse_registered
 from .._run import Run
 from .._scope import RequestScope, scopes
 from .._typing import Decorator
-from ..errors import Answer, HapaxError, InDoubt, InFlight, Mismatch, Unavailable
+from ..errors import Answer, HapaxError, InDoubt, InFlight, Mismatch, Unavailable, Unrecorded
 from .arguments import Arguments, Resume
 from .attempts import FlowCall
 
@@ -124,13 +124,27 @@ class Flow(Decorated):
     @contextlib.contextmanager
     def _around(self) -> Iterator[None]:
         """The client of a request hears of a flow that has not ended, whatever the handler makes of it."""
-        request = _request_scope()
+        request, call = _request_scope(), object()
+        unended = request.unended if request and request.only_flows else {}
+        # This stays if the handler cancels the call, while the flow goes on.
+        unended[call] = InFlight({"reply": "in_flight", "detail": f"the flow {self.operation} is not known to have ended"})
         try:
             yield
-        except (InFlight, InDoubt, Mismatch, Unavailable) as error:
-            if request and request.only_flows:
-                request.unfinished = error
+        except Unrecorded:
             raise
+        except Exception as error:
+            if _leaves_unfinished(error):
+                unended[call] = error
+            else:
+                del unended[call]
+            raise
+        del unended[call]
+
+
+def _leaves_unfinished(error: Exception) -> bool:
+    """After a refused claim, an earlier attempt may have begun the flow."""
+    is_refused = type(error) is HapaxError and error.reply not in ("invalid", "too_large")
+    return is_refused or isinstance(error, (InFlight, InDoubt, Mismatch, Unavailable))
 
 
 def _no_key(*_: object, **__: object) -> None:

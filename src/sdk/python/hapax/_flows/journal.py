@@ -51,11 +51,16 @@ class _Running:
 
     name: str
     future: Future[Any]
+    on_cancel: Callable[[], None]
     is_awaited: bool = False
 
     def __await__(self) -> Generator[Any, None, Any]:
         self.is_awaited = True
-        return asyncio.wrap_future(self.future).__await__()
+        try:
+            return (yield from asyncio.wrap_future(self.future).__await__())
+        except asyncio.CancelledError:
+            self.on_cancel()
+            raise
 
 
 class Journal:
@@ -115,7 +120,7 @@ class Journal:
 
     def watch(self, name: str, future: Future[Any]) -> _Running:
         """The awaitable of a step that has begun."""
-        self._watched.append(_Running(name, future))
+        self._watched.append(_Running(name, future, self._abandon_step))
         return self._watched[-1]
 
     def stored_arguments(self) -> Any:
@@ -123,9 +128,18 @@ class Journal:
 
     def close(self) -> None:
         """Waits for a step that is still running, and lets no other begin."""
-        self._turn.acquire()
+        if is_running := not self._turn.acquire(blocking=False):
+            self._turn.acquire()
         with contextlib.suppress(BaseException), self._blocking():
             self._refuse_unseen_failure()
+            if self._watched and not self._watched[-1].is_awaited:
+                raise RuntimeError(f"nothing has awaited the step {self._watched[-1].name}")
+        if is_running:
+            self._abandon_step()
+
+    def _abandon_step(self) -> None:
+        """The step goes on, so the function must not act as if it had failed (F7). The next attempt gets its end."""
+        self.stop = self.stop or _unfinished("it has stopped waiting for a step")
 
     def _refuse_unseen_failure(self) -> None:
         """Going on would count as the function's choice to do without that step (F8). The caller has the turn."""

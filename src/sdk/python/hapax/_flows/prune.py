@@ -3,13 +3,16 @@
 A row is reviewed twice. The first review that finds its flow ended cuts it loose, and the second comes a whole memory later."""
 
 import json
+import logging
 import time
 from collections.abc import Callable
 from typing import Any
 
-from ..errors import Answer
+from ..errors import Answer, HapaxError
 from .databases import Database, Wait
 from .rows import SQL
+
+_log = logging.getLogger("hapax")
 
 
 def prune(call: Callable[..., Answer], database: Database, wait: Wait) -> int:
@@ -35,7 +38,15 @@ def _now_ms() -> int:
 
 
 def _is_unfinished(call: Callable[..., Answer], flow: dict[str, Any]) -> bool:
-    record = call("get", flow["operation"], flow["key"], key_encoding="base64", tenant=flow["tenant"])
+    try:
+        record = call("get", flow["operation"], flow["key"], key_encoding="base64", tenant=flow["tenant"])
+    except HapaxError as error:
+        if error.reply not in ("forbidden", "invalid"):
+            raise
+        # It may be another service's, and must not hold up the rows behind it.
+        _log.warning("a row of %s in hapax_steps is kept, since its flow cannot be read: %s", flow["operation"], error)
+        return True
+
     is_own = record.get("revisions", {}).get("last") == flow["revision"]
     is_erased_doubt = record["state"] == "spent" and record["until_ms"] is None
     return is_own and (record["state"] in ("claimed", "open", "in_doubt") or is_erased_doubt)

@@ -143,3 +143,59 @@ def test_a_flow_with_the_operation_of_its_route_is_refused_at_once(serve):
 
     serve(work, only_flows=True)(b"a")
     assert len(errors) == 1
+
+
+def test_a_handler_that_gives_up_on_its_flow_has_no_last_word():
+    has_begun, may_end = asyncio.Event(), asyncio.Event()
+
+    async def charge(_):
+        has_begun.set()
+        await may_end.wait()
+
+    @hapax.flow("pay")
+    async def flow(run):
+        await run.step("psp", charge)
+
+    app = fastapi.FastAPI()
+    app.add_middleware(asgi.IdempotencyMiddleware, caller=hapax.ONE_CALLER, operation="request", only_flows=True)
+
+    @app.post("/pay")
+    async def handle():
+        paying = asyncio.ensure_future(flow())
+        await has_begun.wait()
+        try:
+            await asyncio.wait_for(paying, None if may_end.is_set() else 0.01)
+        except TimeoutError:
+            return fastapi.Response(status_code=402)
+        return fastapi.Response(status_code=201)
+
+    async def send_twice():
+        first = await post_to_asgi(app, "/pay", b"a")
+        may_end.set()
+        return [first.status, (await post_to_asgi(app, "/pay", b"a")).status]
+
+    assert asyncio.run(send_twice()) == [409, 201]
+
+
+@pytest.mark.parametrize(("member", "error", "status"), [
+    ("complete", hapax.Unavailable({"reply": "unavailable"}), 409), ("flow", hapax.HapaxError({"reply": "forbidden"}), 503),
+])
+def test_a_flow_whose_end_or_claim_fails_leaves_its_handler_no_last_word(monkeypatch, member, error, status):
+    call = hapax.Client.call
+
+    def refuse(*subject, **members):
+        if member in members and (member == "flow" or not members.get("timeout")):  # Late tries at an end get through.
+            raise error
+        return call(*subject, **members)
+
+    @hapax.flow("pay")
+    def flow(run):
+        run.step("psp", str)
+
+    def work(_):
+        with contextlib.suppress(hapax.HapaxError):
+            flow()
+        return "sorry"
+
+    monkeypatch.setattr(hapax.Client, "call", refuse)
+    assert with_flask(work, {"caller": hapax.ONE_CALLER, "operation": "request", "only_flows": True})(b"a")[0] == status

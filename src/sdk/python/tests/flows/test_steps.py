@@ -196,3 +196,34 @@ def test_a_step_that_fails_and_was_never_awaited_blocks_its_flow(client):
     with pytest.raises(hapax.InFlight, match="nothing has awaited it"):
         asyncio.run(flow("k"))
     assert record(client, "k")["flow"]["blocked"]
+
+
+@pytest.mark.parametrize("after", ["returns", "rejects", "falls back"])
+@pytest.mark.parametrize("cancels", [True, False])
+def test_a_flow_does_not_go_past_a_step_that_it_has_stopped_waiting_for(client, cancels, after):
+    effects, has_begun = [], asyncio.Event()
+
+    async def charge(_):
+        has_begun.set()
+        await asyncio.sleep(0.3)
+        effects.append("first provider")
+
+    @pay
+    async def flow(key, run):
+        charging = asyncio.ensure_future(run.step("psp", charge))
+        if run.attempt > 1:
+            return [await charging, "paid"][1]
+        await has_begun.wait()
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(charging if cancels else asyncio.shield(charging), 0.01)
+        await asyncio.sleep(0.5 if cancels else 0)  # A cancellation counts also after the step has ended.
+        if after == "rejects":
+            raise hapax.Reject("not paid")
+        if after == "falls back":
+            await run.step("fallback", lambda _: effects.append("second provider"))
+        return "not paid"
+
+    with pytest.raises(hapax.InFlight):
+        asyncio.run(flow("k"))
+    assert record(client, "k")["flow"]["blocked"] == (after == "falls back" and not cancels)
+    assert (asyncio.run(flow("k")), effects) == ("paid", ["first provider"])

@@ -340,3 +340,27 @@ def test_objects_of_the_given_session_are_flushed_and_committed(is_async):
     Session = (async_sessionmaker if is_async else sessionmaker)(engine)
     asyncio.run(pay(async_flow)("k")) if is_async else pay(flow)("k")
     assert booked("postgres") == ["k"]
+
+
+def test_a_row_whose_flow_cannot_be_read_is_kept_and_the_others_are_pruned(client):
+    reset("sqlite")
+    engine = sqlalchemy.create_engine(URLS["sqlite"])
+    other = '{"tenant": "no such tenant!", "operation": "pay", "key": "aw==", "revision": null}'
+    sql("sqlite", "INSERT INTO hapax_steps VALUES ('a', 'f', '{}', :flow, 1, 1), ('b', 'f', '{}', NULL, 1, 2)", flow=other)
+    with socket.socket() as closed, pytest.raises(hapax.Unavailable):
+        closed.bind(("127.0.0.1", 0))
+        hapax.Client(f"http://127.0.0.1:{closed.getsockname()[1]}", timeout=0.1).prune(engine)
+    assert client.prune(engine) == 1
+    assert sql("sqlite", "SELECT step_key, flow FROM hapax_steps") == [("a", other)]
+
+
+def test_one_transaction_that_was_taken_over_does_not_say_that_nothing_happened(client):
+    reset("sqlite")
+
+    def work(_):
+        end_lease(client, "k")
+        client.call("claim", "pay", "k", request=1, transaction=True)
+        raise OSError
+
+    with pytest.raises(hapax.InFlight):
+        client.execute("pay", "k", 1, work, transaction=sqlalchemy.create_engine(URLS["sqlite"]))
