@@ -147,7 +147,10 @@ class FlowRun extends Run {
 
   async #close() {
     this.#isClosed = true;
-    if (!(this.#stop instanceof Crashed)) await this.#turns.close().catch((error) => this._block(error));
+    if (this.#stop instanceof Crashed) return;
+    const abandoned = await this.#turns.close().catch((error) => void this._block(error));
+    // As when it has lost a race with a timer. The function has not seen its end, so its answer does not count (F7).
+    if (abandoned !== undefined) this.#stop ??= unfinished(`it has stopped waiting for the step ${abandoned}`);
   }
 
   /** After a test's crash, no `catch` or `finally` of the function runs. @param {Step} step @returns {Promise<unknown>} */

@@ -6,7 +6,7 @@
 "use strict";
 const { AsyncLocalStorage } = require("../builtins.cjs").asyncHooks;
 const { defaultClient } = require("../client.cjs");
-const { HapaxError, InDoubt, InFlight, Mismatch, Unavailable } = require("../errors.cjs");
+const { HapaxError, Mismatch } = require("../errors.cjs");
 const { kindOf } = require("../failures.cjs");
 const { awaitWork } = require("../joined.cjs");
 const { finish } = require("../lazy.cjs");
@@ -99,9 +99,16 @@ class Flow {
   }
 
   /** A caller's attempt. @param {unknown[]} args @returns {Promise<any>} */
-  async call(args) {
+  call(args) {
+    const scope = requestScope();
+    const calling = this.#call(args, scope);
+    return scope ? scope.watch(calling) : calling;
+  }
+
+  /** @param {unknown[]} args @param {import("./request-scope.cjs").RequestScope | undefined} scope */
+  async #call(args, scope) {
     refuseOpenTransaction();
-    const [client, scope] = [this.client, requestScope()];
+    const { client } = this;
     const { key, request, members, caller } = this.#subjectOf(args, scope);
     const checked = checkOptions({ ...optionsFor(this.#options, undefined, args), ...members, flow: true });
     const claiming = client._claimOf(this.operation, key, request, checked);
@@ -113,12 +120,7 @@ class Flow {
       [run._arguments, run.caller] = [stored, caller];
       return this.#resume ? args : restoreArguments(stored, undefined);
     };
-    try {
-      return await this.#attempt(client, claim, checked, argumentsFor);
-    } catch (/** @type {any} */ error) {
-      if (scope && [InFlight, InDoubt, Mismatch, Unavailable].some((kind) => error instanceof kind)) scope.unfinished = error;
-      throw error;
-    }
+    return this.#attempt(client, claim, checked, argumentsFor);
   }
 
   /** A worker's attempt at a row of the unfinished flows. @param {Answer} row @param {AbortSignal} [stopping] @returns {Promise<unknown>} */

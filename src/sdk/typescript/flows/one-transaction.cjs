@@ -4,7 +4,7 @@
  * Contract: the row decides the outcome, and the record repeats it. No failure leaves a doubt.
  */
 "use strict";
-const { Mismatch, Rejected, TryAgain, Unrecorded } = require("../errors.cjs");
+const { InFlight, Mismatch, Rejected, TryAgain, Unrecorded } = require("../errors.cjs");
 const { kindOf } = require("../failures.cjs");
 const { valueOf } = require("./ends.cjs");
 const { Once } = require("./rows.cjs");
@@ -26,7 +26,10 @@ async function performTransaction(run, database, call, options) {
     throw error;
   });
   if (!end.outcome) {
-    await run._release(String(end.nothingHappened), true);
+    await run._end("release", { reason: String(end.nothingHappened), unknown: false }).catch((unsure) => {
+      // Another attempt may have taken the key over, and committed.
+      throw new InFlight({ reply: "in_flight", detail: `${end.nothingHappened}; then: ${unsure}` }, undefined, cause);
+    });
     throw new TryAgain({ reply: "try_again", detail: end.nothingHappened }, undefined, cause);
   }
 

@@ -4,6 +4,7 @@
  * Contract: a row is reviewed twice. The first review that finds its flow ended cuts it loose, and the second comes a whole memory later.
  */
 "use strict";
+const { warn } = require("../log.cjs");
 const SQL = require("./steps.json");
 
 /** @import { Answer, Calls } from "../calls.cjs" */
@@ -27,7 +28,14 @@ async function prune(calls, database) {
 
 /** @param {Calls} calls @param {Answer} flow @returns {Promise<boolean>} */
 async function isUnfinished(calls, { tenant, operation, key, revision }) {
-  const { state, until_ms, revisions } = await calls.call("get", operation, key, { tenant, key_encoding: "base64" });
+  const record = await calls.call("get", operation, key, { tenant, key_encoding: "base64" }).catch((error) => {
+    if (!["forbidden", "invalid"].includes(error?.reply)) throw error;
+    // It may be another service's, and must not hold up the rows behind it.
+    warn(`a row of ${operation} in hapax_steps is kept, since its flow cannot be read`, error);
+  });
+  if (!record) return true;
+
+  const { state, until_ms, revisions } = record;
   const isOwn = String(revisions?.last ?? null) === String(revision);
   const isErasedDoubt = state === "spent" && (until_ms ?? null) === null;
   return isOwn && (["claimed", "open", "in_doubt"].includes(state) || isErasedDoubt);

@@ -46,14 +46,16 @@ class Turns {
     return result;
   }
 
-  /** Waits for a step that is still running. Throws if it has failed, and the function cannot have seen that. @returns {Promise<void>} */
+  /**
+   * Waits for a step that is still running, and returns its name. Throws if nothing has awaited it, or a failure before.
+   * @returns {Promise<string | undefined>}
+   */
   async close() {
-    const last = this.#last;
-    if (last && !last.isOver) {
-      await last.over;
-      last.result.isAwaited = false; // As when it has lost a race with a timer.
-    }
+    const running = this.#last?.isOver ? undefined : this.#last;
+    await running?.over;
     this.#demandSeen();
+    if (running && !running.result.isAwaited) throw new TypeError(`the step ${running.name} was not awaited`);
+    return running?.name;
   }
 
   #demandSeen() {

@@ -6,7 +6,7 @@ import { Post } from "@nestjs/common";
 import express from "express";
 import express4 from "express4";
 import Fastify from "fastify";
-import { Worker, flow } from "hapax";
+import { Unavailable, Worker, flow } from "hapax";
 import * as forExpress from "hapax/express";
 import * as forFastify from "hapax/fastify";
 import { runOf, withIdempotency } from "hapax/fetch";
@@ -91,6 +91,16 @@ for (const name of Object.keys(FRAMEWORKS)) {
     });
   }
 
+  test(`${name}: a handler that gives up on its flow has no last word`, async (t) => {
+    const [timeout, charged] = [Promise.withResolvers(), Promise.withResolvers()];
+    const pay = flow("pay", {}, (run) => run.step("psp", () => (timeout.resolve("not paid"), charged.promise)));
+    const rivals = [timeout.promise];
+    const post = await serve(t, name, { only_flows: true }, () => Promise.race([pay(), ...rivals.splice(0)]));
+    const first = await post();
+    charged.resolve("paid");
+    assert.deepEqual([first.status, (await post()).body], [409, "paid"]);
+  });
+
   test(`${name}: a failure outside the flow leaves no doubt`, async (t) => {
     const [effects, fail] = [[], failsOnce()];
     const pay = flow("pay", {}, (run) => run.step("psp", (key) => String(effects.push(key))));
@@ -149,4 +159,13 @@ test("wrong options stop the start", () => {
   for (const options of [{ only_flows: 1 }, { repeat_within_ms: "23h" }, { only_flows: true, repeat_within_ms: 1 }]) {
     assert.throws(() => withIdempotency({ caller: "one", ...options }, never), /(only_flows|repeat_within_ms) must be/);
   }
+});
+
+test("a flow whose end is not recorded leaves its handler no last word", async (t) => {
+  const pay = flow("pay", {}, async (run) => {
+    await run.step("psp", () => 1);
+    t.mock.method(run, "_call", () => Promise.reject(new Unavailable({ reply: "unavailable" })), { times: 1 });
+  });
+  const post = await serve(t, "fetch", { only_flows: true }, () => pay().catch((error) => error.name));
+  assert.equal((await post()).status, 409);
 });

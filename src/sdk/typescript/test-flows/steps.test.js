@@ -53,7 +53,7 @@ test("a step beside a running one blocks the flow, and the end of the first is k
   assert.deepEqual((await record()).flow.steps.map(({ name, status }) => [name, status]), [["a", "success"]]);
 });
 
-test("a flow waits for a step that is not awaited, and does not hide its failure", async () => {
+test("a step that is not awaited blocks its flow, and its end is kept", async () => {
   const [mails, once] = [[], failsOnce(new NothingHappened("refused"))];
   const pay = flow("pay", BY_KEY, async (run) => {
     await run.step("psp", () => 1);
@@ -61,7 +61,21 @@ test("a flow waits for a step that is not awaited, and does not hide its failure
     return "paid";
   });
   await assert.rejects(pay("k"), isBlockedBy(/mail has failed, and was not awaited/));
-  assert.deepEqual([await pay("k"), mails], ["paid", ["sent"]]);
+  for (const _ of "12") await assert.rejects(pay("k"), isBlockedBy(/mail was not awaited/), _);
+  assert.deepEqual(mails, ["sent"]);
+});
+
+test("a flow does not complete past a step that has lost a race", async () => {
+  const [begun, ended, charges] = [gate(), gate(), []];
+  const pay = flow("pay", BY_KEY, async (run) => {
+    const charging = run.step("psp", (key) => (charges.push(key), begun.open("not paid"), ended));
+    const result = await Promise.race(run.attempt === 1 ? [charging, begun] : [charging]);
+    setImmediate(ended.open, "paid");
+    return result;
+  });
+  await assert.rejects(pay("k"), /stopped waiting for the step psp/);
+  assert.equal((await record()).flow.blocked, false);
+  assert.deepEqual([await pay("k"), charges.length], ["paid", 1]);
 });
 
 test("no step follows a failure that nobody has seen", async () => {

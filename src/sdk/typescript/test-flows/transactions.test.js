@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { test } from "node:test";
-import { InFlight, Mismatch, Reject, TryAgain, flow, idempotent } from "hapax";
+import { InFlight, Mismatch, Reject, TryAgain, Unavailable, flow, idempotent } from "hapax";
 import pg from "pg";
 import { gate } from "../test-support/proxy.js";
 import { BY_KEY, DATABASES, client, failsOnce, freeze, never, record } from "./support.js";
@@ -188,4 +188,24 @@ test("a client's open transaction is left alone", async (t) => {
   await assert.rejects(booking(database, never)("k"), isUnfinished(/a transaction is open/));
   await database.query("COMMIT");
   assert.deepEqual(await entries(), ["own"]);
+});
+
+test("a row whose flow cannot be read is kept, and the others are pruned", async (t) => {
+  const { database, sql } = await DATABASES.sqlite(t);
+  const other = JSON.stringify({ tenant: "no such tenant!", operation: "pay", key: "aw==", revision: null });
+  await sql(`INSERT INTO hapax_steps VALUES ('a', 'f', '{}', '${other}', 1, 1), ('b', 'f', '{}', NULL, 1, 2)`);
+  t.mock.method(client, "call", () => Promise.reject(new Unavailable({ reply: "unavailable" })), { times: 1 });
+  await assert.rejects(client.prune(database), Unavailable);
+  assert.equal(await client.prune(database), 1);
+  assert.deepEqual((await sql("SELECT flow FROM hapax_steps")).map((row) => row.flow), [other]);
+});
+
+test("one transaction that was taken over does not say that nothing happened", async (t) => {
+  const { database } = await DATABASES.sqlite(t);
+  async function work({ token }) {
+    await client.call("release", "pay", "k", { token, reason: "frozen" });
+    await client.call("claim", "pay", "k", { request: 1, transaction: true });
+    throw new RangeError();
+  }
+  await assert.rejects(client.execute("pay", "k", 1, work, { transaction: database }), InFlight);
 });

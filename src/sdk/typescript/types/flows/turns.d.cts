@@ -10,8 +10,11 @@ export class Turns {
     demandFree(name: string): void;
     /** @template T @param {string} name @param {Promise<T>} running @returns {Promise<T>} What the function gets. */
     take<T>(name: string, running: Promise<T>): Promise<T>;
-    /** Waits for a step that is still running. Throws if it has failed, and the function cannot have seen that. @returns {Promise<void>} */
-    close(): Promise<void>;
+    /**
+     * Waits for a step that is still running, and returns its name. Throws if nothing has awaited it, or a failure before.
+     * @returns {Promise<string | undefined>}
+     */
+    close(): Promise<string | undefined>;
     #private;
 }
 /** @typedef {{ name: string, result: Watched<any>, over: Promise<unknown>, isOver: boolean, failure?: ErrorOptions }} Turn */
