@@ -117,7 +117,8 @@ func (f *Flow[A, T]) call(
 	ctx context.Context, e execution, given *storedArguments, acquire func() (*lease.Lease, *wire.Reply, error),
 ) (done Executed[T], err error) {
 	if request := lease.RequestOf(ctx); request != nil {
-		defer func() { request.Note(unfinishedFlow(e.address, err)) }()
+		request.Note(lease.UnfinishedFlow{Address: e.address, Reply: "in_flight"}) // The handler may stop waiting for this goroutine.
+		defer func() { request.Note(unfinishedFlow(ctx, e.address, err)) }()
 	}
 	err = unfinished(errPanicked.Error(), nil) // Each return replaces it.
 
@@ -133,10 +134,19 @@ func (f *Flow[A, T]) call(
 
 var errPanicked = errors.New("the flow panicked or ended its goroutine")
 
-func unfinishedFlow(address wire.Address, err error) lease.UnfinishedFlow {
+// unfinishedFlow says what a call that returned err has left. Its Reply is empty only if the flow has ended, or has not begun.
+func unfinishedFlow(ctx context.Context, address wire.Address, err error) lease.UnfinishedFlow {
 	flow := lease.UnfinishedFlow{Address: address, Cause: err}
-	e, ok := errors.AsType[*Error](err)
-	if ok && slices.ContainsFunc([]error{ErrInFlight, ErrInDoubt, ErrMismatch, ErrUnavailable}, e.Is) {
+	e, isOurs := errors.AsType[*Error](err)
+	switch {
+	case !isOurs:
+		if err != nil && ctx.Err() != nil { // It may have given up its wait for another attempt.
+			flow.Reply = "in_flight"
+		}
+	case e.Is(ErrUnrecorded):
+		flow.Reply = "in_flight"
+	case e.Reply == "invalid", e.Reply == "too_large":
+	case !slices.ContainsFunc([]error{ErrRejected, ErrTryAgain, ErrSpent, ErrSuperseded, ErrRevisionConflict}, e.Is):
 		flow.Reply, flow.RetryAfter = e.Reply, e.RetryAfter
 	}
 	return flow

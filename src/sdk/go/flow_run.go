@@ -156,7 +156,7 @@ func (r *FlowRun) close() {
 	r.closed = true
 	r.mu.Unlock()
 	if !wasClosed && !r.turn.TryLock() {
-		r.block(invalid("the flow returned while a step was running", nil)) // It has not seen how that step ends.
+		r.halt(unfinished("it returned while a step was running", nil)) // It has not seen how that step ends; the next attempt will.
 		r.turn.Lock()
 	}
 }

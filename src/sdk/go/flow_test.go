@@ -163,7 +163,8 @@ func TestAFlowThatReturnsDuringAStepWaitsForItsEnd(t *testing.T) {
 		<-began
 		return 1, nil
 	})
-	testkit.Equal(t, []any{isBlocked(err), stepsOf(t, client)}, []any{true, []string{"first success"}})
+	testkit.Is(t, err, hapax.ErrInFlight)
+	testkit.Equal(t, []any{isBlocked(err), stepsOf(t, client)}, []any{false, []string{"first success"}})
 }
 
 func TestAPanicGoesOnAndKeepsWhatIsKnown(t *testing.T) {

@@ -115,7 +115,9 @@ func unusableRow(end *wire.End, err error) error {
 func releaseTransaction(held *lease.Lease, end *wire.End, cause error) error {
 	switch unusable := unusableRow(end, cause); {
 	case end != nil:
-		held.Release(end.NothingHappened)
+		if err := held.Release(end.NothingHappened); err != nil { // Another attempt may have taken the key over, and committed.
+			return &Error{Reply: "in_flight", Detail: fmt.Sprintf("%s; then: %v", end.NothingHappened, err), Cause: cause}
+		}
 		return &Error{Reply: "try_again", Detail: end.NothingHappened, Cause: cause}
 	case errors.Is(unusable, ErrMismatch):
 		held.Release(cause.Error())

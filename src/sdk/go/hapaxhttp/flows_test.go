@@ -155,3 +155,51 @@ func TestAHandlerWithAWindowRunsAgainWithTheSameKey(t *testing.T) {
 	testkit.Equal(t, []int{post("a").Code, post("a").Code, post("a").Code, post("a").Code}, []int{500, 502, 200, 200})
 	testkit.Equal(t, []any{keys, len(keys[0])}, []any{[]string{keys[0], keys[0], keys[0]}, 36})
 }
+
+func TestAHandlerThatGivesUpOnItsFlowHasNoLastWord(t *testing.T) {
+	t.Parallel()
+	client := testkit.Client(t, hapax.Config{})
+	begun, charged := make(chan struct{}), make(chan struct{})
+	flow := hapax.NewFlow(client, "pay", func(ctx context.Context, run *hapax.FlowRun, _ payment) (int, error) {
+		return run.Step(ctx, "psp", func(context.Context, string) (int, error) { close(begun); <-charged; return 1, nil })
+	})
+	requests := 0
+	post := routeTo(client, func(w http.ResponseWriter, r *http.Request) {
+		switch requests++; requests {
+		case 1:
+			go flow.ExecuteInRequest(r.Context(), payment{1})
+			<-begun
+		case 2: // Its context ends while it waits for the first attempt.
+			ctx, cancel := context.WithTimeout(r.Context(), 50*time.Millisecond)
+			defer cancel()
+			flow.ExecuteInRequest(ctx, payment{1})
+		default:
+			_, err := flow.ExecuteInRequest(r.Context(), payment{1})
+			testkit.Is(t, err, nil)
+			return
+		}
+		w.WriteHeader(http.StatusPaymentRequired)
+	}, hapaxhttp.OnlyFlows())
+
+	codes := []int{post("a").Code, post("a").Code}
+	close(charged)
+	testkit.Equal(t, append(codes, post("a").Code), []int{409, 409, 200})
+}
+
+func TestAFlowWhoseEndIsNotRecordedLeavesItsHandlerNoLastWord(t *testing.T) {
+	t.Parallel()
+	var isEnding atomic.Bool
+	proxy := testkit.Proxy(t, func(w http.ResponseWriter, _ *http.Request) bool {
+		return isEnding.Swap(false) && testkit.Refuse(w, http.StatusForbidden, "forbidden")
+	})
+	client := testkit.Client(t, hapax.Config{Nodes: []string{proxy}})
+	flow := hapax.NewFlow(client, "pay", func(ctx context.Context, run *hapax.FlowRun, _ payment) (bool, error) {
+		return run.Step(ctx, "psp", func(context.Context, string) (bool, error) { return isEnding.Swap(true), nil })
+	})
+	post := routeTo(client, func(w http.ResponseWriter, r *http.Request) {
+		_, err := flow.ExecuteInRequest(r.Context(), payment{1})
+		testkit.Is(t, err, hapax.ErrUnrecorded)
+		w.WriteHeader(http.StatusPaymentRequired)
+	}, hapaxhttp.OnlyFlows())
+	testkit.Equal(t, post("a").Code, http.StatusConflict)
+}

@@ -224,6 +224,34 @@ func TestARowOutlastsItsFlowByAWholeMemory(t *testing.T) {
 	})
 }
 
+func TestARowWhoseFlowCannotBeReadIsKeptAndTheOthersArePruned(t *testing.T) {
+	t.Parallel()
+	const other = `{"tenant": "no such tenant!", "operation": "pay", "key": "aw==", "revision": null}`
+	l := newLedger(t, "pgx", false)
+	l.must("INSERT INTO hapax_steps VALUES ('a', 'f', '{}', '" + other + "', 1, 1), ('b', 'f', '{}', NULL, 1, 2)")
+	deleted, err := l.prune()
+	testkit.Is(t, err, nil)
+	testkit.Equal(t, []any{deleted, l.column("SELECT flow FROM hapax_steps")}, []any{1, other})
+}
+
+func TestOneTransactionThatWasTakenOverDoesNotSayThatNothingHappened(t *testing.T) {
+	t.Parallel()
+	l := newLedger(t, "pgx", false)
+	var successor sync.WaitGroup
+	hasReturned := make(chan struct{})
+	_, err := l.inOneStep("k", func(tx) (string, error) {
+		first := l.record("k")
+		l.lapse("k")
+		successor.Go(func() { l.inOneStep("k", bookThen("second", func(tx) error { <-hasReturned; return nil })) })
+		testkit.Await(t, l.client, first.Address, func(record hapax.Record) bool { return record.Token != first.Token })
+		return "", errOrdinary
+	})
+	close(hasReturned)
+	successor.Wait()
+	testkit.Is(t, err, hapax.ErrInFlight)
+	testkit.Equal(t, l.booked(), "second")
+}
+
 func TestAConsumerBooksEveryMessageWhileItsDatabaseIsAwayForAWhile(t *testing.T) {
 	const messages, consumers, leavesAfter, failuresWhileAway = 600, 8, 200, 400
 	t.Parallel()

@@ -25,11 +25,12 @@ func (l *Lease) Complete(verb string, body wire.Body) (*wire.Reply, error) {
 	})
 }
 
-// Release ends a claim whose work certainly had no effect. An error is logged.
-func (l *Lease) Release(reason string) {
-	_, _ = l.end(func(ctx context.Context, timeout time.Duration) (*wire.Reply, error) {
+// Release ends a claim whose work certainly had no effect. An error is logged, and returned.
+func (l *Lease) Release(reason string) error {
+	_, err := l.end(func(ctx context.Context, timeout time.Duration) (*wire.Reply, error) {
 		return l.release(ctx, reason, false, timeout)
 	})
+	return err
 }
 
 // Fail ends a claim whose work failed: in doubt after the mark, and released before it. An error is logged.

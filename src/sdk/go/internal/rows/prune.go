@@ -89,6 +89,10 @@ func isUnfinished(ctx context.Context, client *wire.Client, text string) (bool, 
 	}
 	address := wire.Address{Tenant: flow.Tenant, Operation: flow.Operation, Key: string(flow.Key)}
 	record, err := client.Call(ctx, "get", address.Body(nil), client.Timeout())
+	if wire.Is(err, "forbidden", "invalid") { // It may be another service's, and must not hold up the rows behind it.
+		client.Log(address).WarnContext(ctx, "hapax: a row of hapax_steps is kept, since its flow cannot be read", "error", err)
+		return true, nil
+	}
 	if err != nil {
 		return false, err
 	}
