@@ -17,6 +17,7 @@ import java.util.Optional;
 import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /**
@@ -80,12 +81,8 @@ public final class Flow<A, T> {
         requireNonNull(argument, "argument");
         Transactions.refuseOpen();
         Optional<RequestFlows> request = Progress.currentFlows();
-        try {
-            return settings.key == null ? executeFor(identity(request), argument) : executeByKey(argument);
-        } catch (InFlightException | InDoubtException | MismatchException | UnavailableException e) {
-            request.ifPresent(flows -> flows.noteUnfinished(e));
-            throw e;
-        }
+        Supplier<Executed<T>> call = () -> settings.key == null ? executeFor(identity(request), argument) : executeByKey(argument);
+        return request.isPresent() ? request.get().watch(call) : call.get();
     }
 
     private RequestFlows.Identity identity(Optional<RequestFlows> request) {

@@ -150,7 +150,11 @@ final class Journal {
     /** Waits for a step that another thread still runs, and lets no other begin. The methods below are for the time after it. */
     void close() {
         isClosed = true;
-        turn.acquireUninterruptibly();
+        if (!turn.tryAcquire()) {
+            turn.acquireUninterruptibly();
+            // F7: the body has not seen how that step ends, so its answer does not count. The next attempt gets that end.
+            stop(Replies.unfinished("it returned while a step was running", null), false);
+        }
     }
 
     boolean isEndedByNode() {

@@ -32,7 +32,10 @@ record TransactionAttempt<T, E extends Exception>(Core core, Attempt<T> attempt,
 
         String failure = Ends.failure(end).orElse(null);
         if (failure != null) {
-            lease.release(failure);
+            Reply released = lease.release(failure);
+            if (!Replies.isSuccess(released)) { // Another attempt may have taken the key over, and committed.
+                throw Replies.unfinished(failure + "; then: " + released, row.cause());
+            }
             throw new TryAgainException(Replies.local("try_again", failure), row.cause());
         }
 

@@ -283,8 +283,8 @@ public final class Lease implements Execution {
     }
 
     /** Ends the claim of work that certainly had no effect. */
-    public void release(String reason) {
-        end("release", releasing(reason, false));
+    public Reply release(String reason) {
+        return end("release", releasing(reason, false));
     }
 
     /** Ends the claim of work that failed: it is in doubt if it has the mark. */

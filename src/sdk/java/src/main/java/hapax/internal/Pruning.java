@@ -54,9 +54,13 @@ public final class Pruning {
         var flow = new Reply(Json.object(Json.parse(json)));
         var key = Key.of(Base64.getDecoder().decode(flow.text("key").orElseThrow()));
         var address = new Address(flow.text("tenant").orElse("default"), flow.text("operation").orElseThrow(), key, null);
-        Reply found = Replies.orThrow(core.send(address.call("get", Map.of())));
+        Reply found = core.send(address.call("get", Map.of()));
+        if (found.is("forbidden") || found.is("invalid")) { // It may be another service's, and must not hold up the rows behind it.
+            Log.warning("a row of " + address + " in hapax_steps is kept, since its flow cannot be read: " + found);
+            return true;
+        }
 
-        String state = found.text("state").orElseThrow();
+        String state = Replies.orThrow(found).text("state").orElseThrow();
         boolean isOwn = found.object("revisions").flatMap(it -> it.text("last")).equals(flow.text("revision"));
         boolean isErasedDoubt = state.equals("spent") && found.number("until_ms").isEmpty();
         return isOwn && (UNFINISHED.contains(state) || isErasedDoubt);

@@ -1,9 +1,17 @@
 package hapax.internal;
 
 import hapax.HapaxException;
+import hapax.InDoubtException;
+import hapax.InFlightException;
+import hapax.MismatchException;
+import hapax.UnavailableException;
+import hapax.UnrecordedException;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Supplier;
 
 /** What a request on a route with {@code onlyFlows} shares with the flows that its handler calls. */
 public final class RequestFlows {
@@ -12,7 +20,8 @@ public final class RequestFlows {
 
     private final Identity identity;
     private final Set<String> operations = ConcurrentHashMap.newKeySet();
-    private volatile HapaxException unfinished;
+    /** For each call of a flow that is not known to have ended: why. */
+    private final List<HapaxException> unended = new CopyOnWriteArrayList<>();
 
     public RequestFlows(Identity identity) {
         this.identity = identity;
@@ -27,12 +36,34 @@ public final class RequestFlows {
         return identity;
     }
 
-    public void noteUnfinished(HapaxException why) {
-        unfinished = why;
+    /** Makes the call of a flow, which counts as unfinished until it is known to have ended, or not to have begun. */
+    public <T> T watch(Supplier<T> call) {
+        HapaxException running = Replies.unfinished("it is not known to have ended", null);
+        unended.add(running);
+        try {
+            T value = call.get();
+            unended.remove(running);
+            return value;
+        } catch (UnrecordedException e) {
+            throw e;
+        } catch (RuntimeException e) {
+            if (e instanceof HapaxException why && leavesUnfinished(why)) {
+                unended.add(why);
+            }
+            unended.remove(running);
+            throw e;
+        }
+    }
+
+    /** After a refused claim, an earlier attempt may have begun the flow. */
+    private static boolean leavesUnfinished(HapaxException e) {
+        boolean isRefused = e.getClass() == HapaxException.class && !e.reply().is("invalid") && !e.reply().is("too_large");
+        return isRefused || e instanceof InFlightException || e instanceof InDoubtException || e instanceof MismatchException
+                || e instanceof UnavailableException;
     }
 
     /** Why one of the flows has not ended. The client must hear of that, whatever the handler makes of it. */
     public Optional<HapaxException> unfinished() {
-        return Optional.ofNullable(unfinished);
+        return unended.stream().reduce((_, later) -> later);
     }
 }

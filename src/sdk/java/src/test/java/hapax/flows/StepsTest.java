@@ -125,11 +125,11 @@ class StepsTest extends WithFlows {
     }
 
     @Test
-    void aFlowWaitsForAStepThatAnotherThreadStillRuns() {
+    void aFlowDoesNotCompletePastAStepThatAnotherThreadStillRuns() {
         var caller = Thread.currentThread();
         var hasReturned = new AtomicBoolean();
         var leaked = new CompletableFuture<Run>();
-        flow((_, run) -> {
+        var impatient = flow((_, run) -> {
             THREADS.execute(() -> run.step("a").perform(key -> {
                 leaked.complete(run);
                 while (!hasReturned.get() || caller.getState() != Thread.State.WAITING) {
@@ -139,9 +139,13 @@ class StepsTest extends WithFlows {
             }));
             leaked.join();
             hasReturned.set(true);
-            return "done";
-        }).execute("k");
+            return "not paid";
+        });
+        assertThrows(InFlightException.class, () -> impatient.execute("k"));
         assertThrows(IllegalStateException.class, () -> leaked.join().step("b").perform(effects::add));
+        assertFalse(isBlocked("k"));
+
+        flow((_, run) -> run.step("a").call(_ -> fail())).execute("k");
         assertEquals(List.of(1, "completed"), List.of(effects.size(), settled("k")));
     }
 

@@ -291,4 +291,21 @@ abstract class TransactionChecks extends InDatabase {
         assertEquals(List.of(), booked());
         assertEquals(List.of(1L, List.of("a")), List.of(flow.execute("k").value(), booked()));
     }
+
+    @Test
+    void aRowWhoseFlowCannotBeReadIsKeptAndTheOthersArePruned() throws SQLException {
+        String other = "{\"tenant\": \"no such tenant!\", \"operation\": \"pay\", \"key\": \"aw==\", \"revision\": null}";
+        sql("INSERT INTO hapax_steps VALUES ('a', 'f', '{}', '" + other + "', 1, 1), ('b', 'f', '{}', NULL, 1, 2)");
+        assertEquals(1, client.prune(source));
+        assertEquals(List.of(other), sql("SELECT flow FROM hapax_steps"));
+    }
+
+    @Test
+    void oneTransactionThatWasTakenOverDoesNotSayThatNothingHappened() {
+        assertThrows(InFlightException.class, () -> oneStep(1).execute(_ -> {
+            client.call(Verb.RELEASE, "pay", Key.of("k"), Map.of("token", row("k").token()));
+            client.call(Verb.CLAIM, "pay", Key.of("k"), Map.of("request", 1, "transaction", true));
+            throw new IOException();
+        }));
+    }
 }

@@ -1,12 +1,16 @@
 package hapax.servlet;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import hapax.Flow;
 import hapax.InFlightException;
+import hapax.UnrecordedException;
 import hapax.Worker;
+import hapax.internal.Replies;
+import hapax.internal.RequestFlows;
 import java.io.IOException;
 import java.net.http.HttpResponse;
 import java.time.Duration;
@@ -70,6 +74,26 @@ class FlowsTest extends InTomcat {
     @Test
     void alsoIfTheHandlerAnswersWithASuccess() throws Exception {
         assertRefusedUntilFinished(true);
+    }
+
+    @Test
+    void aHandlerThatCatchesAnErrorOfItsFlowHasNoLastWord() throws Exception {
+        var flow = flow((_, run) -> {
+            run.step("first").perform(effects::add);
+            throw new LinkageError();
+        });
+        options.onlyFlows(true);
+        serve((_, response) -> response.getWriter().print(assertThrows(LinkageError.class, () -> flow.execute(1))));
+        assertEquals(409, post("/").statusCode());
+    }
+
+    @Test
+    void aFlowWhoseEndIsNotRecordedIsUnfinished() {
+        var flows = new RequestFlows(null);
+        assertThrows(UnrecordedException.class, () -> flows.watch(() -> {
+            throw new UnrecordedException(Replies.local("unavailable", "no node has answered"), "paid", null);
+        }));
+        assertInstanceOf(InFlightException.class, flows.unfinished().orElseThrow());
     }
 
     @Test
