@@ -2,7 +2,7 @@
 //! unprotected.
 
 use super::config::GatewayConfig;
-use super::hop_headers;
+use super::forwarded_headers;
 use super::metrics::GatewayMetrics;
 use super::proxy::Proxy;
 use super::refusal_format::RefusalFormat;
@@ -86,7 +86,7 @@ impl Front {
     async fn dispatch(&self, mut request: Request<Incoming>, slot: Arc<ConnectionSlot>) -> Response<Body> {
         let client_side = hyper::upgrade::on(&mut request);
         let (mut parts, body) = request.into_parts();
-        let wishes = match hop_headers::take(&mut parts, &self.key_headers) {
+        let wishes = match forwarded_headers::take(&mut parts, &self.key_headers) {
             Ok(wishes) => wishes,
             Err(problem) => {
                 self.metrics.request("malformed");

@@ -5,7 +5,7 @@
 
 use super::caller::{Caller, CallerConfig};
 use super::config::GatewayConfig;
-use super::hop_headers;
+use super::forwarded_headers;
 use super::path_spellings::Spellings;
 use super::route_config::KeyRule;
 use super::route_match::Target;
@@ -224,7 +224,7 @@ impl ImportedRequest {
             url.trim_start().parse().ok().filter(|it: &Uri| it.scheme().is_some() && !url.contains('#'));
         parts.uri = uri.ok_or_else(malformed)?;
         parts.headers = header_map(headers)?;
-        hop_headers::take(&mut parts, &[]).map_err(detail)?;
+        forwarded_headers::take(&mut parts, &[]).map_err(detail)?;
         Ok(Self { parts, caller: None })
     }
 

@@ -9,7 +9,7 @@ mod body_timeout;
 mod caller;
 mod config;
 mod dispatch;
-mod hop_headers;
+mod forwarded_headers;
 pub mod imported;
 mod metrics;
 mod path_spellings;

@@ -4,7 +4,7 @@
 //! the key of a protected request, and 502 if something was, which leaves the key in doubt. Nothing is sent twice.
 
 use super::body_timeout::TimedBody;
-use super::hop_headers::{self, OUTCOME, TOKEN, Wishes};
+use super::forwarded_headers::{self, OUTCOME, TOKEN, Wishes};
 use super::serve::ConnectionSlot;
 use axum::http::header::{CONNECTION, EXPECT, UPGRADE};
 use axum::http::uri::{Authority, PathAndQuery, Scheme};
@@ -88,7 +88,7 @@ impl Proxy {
         };
         *answer.version_mut() = Version::HTTP_11;
         let protocol = answer.headers().get(UPGRADE).cloned();
-        hop_headers::strip_answer(answer.headers_mut());
+        forwarded_headers::strip_answer(answer.headers_mut());
         if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
             let Some(protocol) = protocol.filter(|_| may_switch) else {
                 let title = "the backend switched to another protocol without being asked";

@@ -10,7 +10,7 @@
 
 use super::caller::{Caller, CallerConfig};
 use super::config::GatewayConfig;
-use super::hop_headers::KEY;
+use super::forwarded_headers::KEY;
 use super::metrics::GatewayMetrics;
 use super::path_spellings::Spellings;
 use super::proxy::Proxy;
