@@ -93,6 +93,7 @@ mod inspect;
 pub mod keys;
 #[cfg(feature = "tower")]
 pub mod layer;
+mod lease;
 mod link;
 mod listing;
 mod pool;

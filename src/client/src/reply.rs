@@ -1,14 +1,11 @@
 //! The replies of each verb, and their common envelope.
 
-use crate::env::{self, Instant};
+use crate::env::Instant;
+use crate::lease::act_until;
 use crate::replies::{
     CompletedReply, Ended, Granted, InDoubtReply, InFlight, Mismatch, Renewed, Replayed, SpentReply,
 };
 use crate::{Answer, Reply, View, Witness};
-use std::time::Duration;
-
-/// The part of a lease in which its holder may act, in tenths: the rest covers clocks that run at different rates.
-const ACT_TENTHS: u32 = 9;
 
 /// A reply with its context.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,11 +19,6 @@ pub struct Replied<T> {
     /// When the first copy of the call was sent, on this process's monotonic clock. A lease counts
     /// from here; see [`Replied::act_until`].
     pub sent: Instant,
-}
-
-/// Until when the holder of a lease that was requested at `sent` may act.
-pub(crate) fn act_until(sent: Instant, lease_left_ms: u64) -> Instant {
-    env::after(sent, Duration::from_millis(lease_left_ms) / 10 * ACT_TENTHS)
 }
 
 impl Replied<ClaimReply> {
@@ -193,14 +185,6 @@ replies! {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_holder_acts_for_nine_tenths_of_its_lease_from_the_first_sending() {
-        let sent = Instant::now();
-        assert_eq!(act_until(sent, 30_000), sent + Duration::from_secs(27));
-        assert_eq!(act_until(sent, 0), sent);
-        assert!(act_until(sent, u64::MAX) > sent + Duration::from_secs(900_000_000), "no overflow");
-    }
 
     #[test]
     fn a_reply_of_another_verb_is_handed_back() {

@@ -10,8 +10,9 @@ use crate::backoff::Backoff;
 use crate::claim::ClaimRequest;
 use crate::client::Client;
 use crate::env::{self, Env, Instant, Task};
+use crate::lease::{act_until, renew_at};
 use crate::replies::{Granted, Renewed};
-use crate::reply::{RenewReply, act_until};
+use crate::reply::RenewReply;
 use crate::{Address, Blob, OutcomeClass, Reply, Token, Witness};
 use hapax_core::flow::FlowAsk;
 use hapax_core::request::RenewAsk;
@@ -20,9 +21,6 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tokio::sync::watch;
-
-/// The number of heartbeats per lease.
-const HEARTBEATS_PER_LEASE: u32 = 3;
 
 /// A held claim, or a shadow of one.
 #[derive(Debug)]
@@ -302,9 +300,7 @@ impl Lease {
 
 /// Until when the holder acts, and when the next heartbeat is due.
 fn times(sent: Instant, lease_left_ms: u64) -> (Instant, Instant) {
-    let act_until = act_until(sent, lease_left_ms);
-    let beat = act_until.saturating_duration_since(sent) / 9 * 10 / HEARTBEATS_PER_LEASE;
-    (act_until, sent + beat)
+    (act_until(sent, lease_left_ms), renew_at(sent, lease_left_ms))
 }
 
 /// Renews a lease until its holder stops, and reports the lease as lost if renewing fails for too long.
