@@ -76,6 +76,10 @@ impl ResolveArgs {
     /// The request.
     pub(super) fn ask(&self, globals: &Globals) -> anyhow::Result<Ask> {
         let (address, token) = (self.target.address(globals), self.holder.token);
+        anyhow::ensure!(
+            !token.is_none(),
+            "no record has the token 0: `hapax get` shows it for a key that is absent"
+        );
         let outcome = self.complete.map(|class| self.about.outcome(class)).transpose()?;
         let (retention_ms, reason) = (self.about.retention_ms(), reason(&self.reason)?);
         Ok(match (self.replaces.or(self.force.then_some(Spent::ERASED)), outcome) {
