@@ -107,14 +107,16 @@ fn check_flow(verb: &Verb, before: Option<&Record>, after: &Record) {
         return;
     };
     let steps = after.flow.as_ref().map_or(&[][..], |flow| &flow.steps);
+    let is_replaced = old.is_blocked && matches!(verb, Verb::ResolveFlow(_));
     let is_kept = |(at, entry): (usize, &Entry)| {
         let is_last = at + 1 == old.steps.len();
-        steps.get(at) == Some(entry) || (is_last && !matches!(entry.state, EntryState::Ended(_)))
+        steps.get(at) == Some(entry)
+            || (is_last && (is_replaced || !matches!(entry.state, EntryState::Ended(_))))
     };
     let is_dropped = steps.is_empty() && old.steps.iter().all(|it| it.kind == StepKind::Read || it.is_void());
     debug_assert!(
         old.steps.iter().enumerate().all(is_kept) || is_dropped || matches!(verb, Verb::Import(_)),
-        "a step that has ended never changes"
+        "a step that has ended changes only by a verdict, as the last one of a blocked flow"
     );
 }
 

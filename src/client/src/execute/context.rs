@@ -21,6 +21,11 @@ pub struct Execution {
 }
 
 impl Execution {
+    #[cfg(feature = "tower")]
+    pub(crate) fn granted(&self) -> &Granted {
+        &self.granted
+    }
+
     pub(super) fn new(
         granted: Granted,
         (revision, previous): (Option<Revision>, Option<u64>),

@@ -114,10 +114,11 @@ impl FlowClaim {
         let _a_retry_finds_the_row = deliver(self.running, Conclusion::Outcome(ask)).await;
     }
 
-    pub(crate) async fn release_one_step(self, why: &str, has_no_effect: bool) {
+    /// Returns whether the node has taken the release. Otherwise another attempt may have the key.
+    pub(crate) async fn release_one_step(self, why: &str, has_no_effect: bool) -> bool {
         let release = if has_no_effect { Conclusion::nothing } else { Conclusion::unknown };
         let conclusion = release(self.running.holding(), why);
-        let _lapses_otherwise = deliver(self.running, conclusion).await;
+        deliver(self.running, conclusion).await.is_ok_and(|answer| answer.reply == Reply::Released)
     }
 }
 

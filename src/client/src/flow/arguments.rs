@@ -7,6 +7,7 @@ use crate::error::Error;
 use crate::fingerprint;
 use hapax_core::{Blob, Invalid, limits};
 use serde::Deserialize;
+use serde_json::Value;
 use serde_json::value::RawValue;
 
 /// The other half of a journal is for the steps.
@@ -32,13 +33,33 @@ pub(super) fn store<A: Storable>(arguments: &A, has_key_of_request: bool) -> Res
     Ok(stored)
 }
 
-/// `None` if they do not fit the type, or it would drop or add a member.
+/// `None` if they do not fit the type, or it would drop a member or add one. It may add a null, as a new `Option` does.
 pub(super) fn restore<A: Storable>(stored: &Blob) -> Option<A> {
     let values = serde_json::from_slice::<Stored<'_>>(stored.as_slice()).ok()?.values.get();
     let arguments: A = serde_json::from_str(values).ok()?;
 
     let again = serde_json::to_vec(&arguments).ok()?;
-    let is_same = again == values.as_bytes()
-        || fingerprint::json(&again).ok()? == fingerprint::json(values.as_bytes()).ok()?;
-    is_same.then_some(arguments)
+    let is_same = |again: &[u8]| {
+        fingerprint::json(again).is_ok_and(|it| fingerprint::json(values.as_bytes()) == Ok(it))
+    };
+    if again == values.as_bytes() || is_same(&again) {
+        return Some(arguments);
+    }
+
+    let mut again = serde_json::from_slice(&again).ok()?;
+    drop_new_nulls(&mut again, &serde_json::from_str(values).ok()?);
+    is_same(&serde_json::to_vec(&again).ok()?).then_some(arguments)
+}
+
+fn drop_new_nulls(new: &mut Value, old: &Value) {
+    match new {
+        Value::Object(members) => {
+            members.retain(|name, member| !member.is_null() || old.get(name).is_some());
+            members.iter_mut().for_each(|(name, member)| drop_new_nulls(member, &old[name]));
+        }
+        Value::Array(items) => {
+            items.iter_mut().enumerate().for_each(|(at, item)| drop_new_nulls(item, &old[at]))
+        }
+        _ => {}
+    }
 }

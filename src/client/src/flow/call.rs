@@ -20,6 +20,9 @@ pub struct FlowCall<A, T> {
     flow: Flow<A, T>,
     /// The claim, and the stored form of the arguments.
     prepared: Result<(Execute, Blob), Error>,
+    /// The flows of the request in whose task it was made.
+    #[cfg(feature = "tower")]
+    request: Option<std::sync::Arc<super::request::RequestFlows>>,
 }
 
 impl<A: Storable, T: Storable> Flow<A, T> {
@@ -31,7 +34,7 @@ impl<A: Storable, T: Storable> Flow<A, T> {
             let stored = arguments::store(arguments, false)?;
             Ok((self.claim(address, fingerprint::of(arguments)?), stored))
         };
-        FlowCall { flow: self.clone(), prepared: prepare() }
+        self.call(prepare())
     }
 
     /// As [`Flow::execute`], with the tenant, the key and the fingerprint of the request that this task handles. Its layer needs
@@ -47,7 +50,16 @@ impl<A: Storable, T: Storable> Flow<A, T> {
             execute.claim.first_sent = request.first_sent;
             Ok((execute, stored))
         };
-        FlowCall { flow: self.clone(), prepared: prepare() }
+        self.call(prepare())
+    }
+
+    fn call(&self, prepared: Result<(Execute, Blob), Error>) -> FlowCall<A, T> {
+        FlowCall {
+            flow: self.clone(),
+            prepared,
+            #[cfg(feature = "tower")]
+            request: super::request::RequestFlows::current(),
+        }
     }
 
     fn claim(&self, address: Address, request: Print) -> Execute {
@@ -118,19 +130,22 @@ impl<A: Storable, T: Storable> IntoFuture for FlowCall<A, T> {
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move {
-            let (execute, stored) = self.prepared.map_err(FlowError::Claim)?;
+        let (execute, stored) = match self.prepared {
+            Ok(prepared) => prepared,
+            Err(error) => return Box::pin(async { Err(FlowError::Claim(error)) }),
+        };
+        #[cfg(feature = "tower")]
+        let watched = execute.claim.address.clone();
+        let called = async move {
             let address = execute.claim.address.clone();
-            let called = async {
-                match Claimed::of(&address, execute.acquire_revised().await)? {
-                    Claimed::Granted(claim) => self.flow.attempt_apart(*claim, stored).await,
-                    Claimed::Replayed(value) => Ok(value),
-                }
-            };
+            match Claimed::of(&address, execute.acquire_revised().await)? {
+                Claimed::Granted(claim) => self.flow.attempt_apart(*claim, stored).await,
+                Claimed::Replayed(value) => Ok(value),
+            }
+        };
 
-            #[cfg(feature = "tower")]
-            let called = super::request::watch(&address, called);
-            called.await
-        })
+        #[cfg(feature = "tower")]
+        let called = super::request::watch(self.request, watched, called);
+        Box::pin(called)
     }
 }

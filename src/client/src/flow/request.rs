@@ -1,9 +1,10 @@
 //! The flows of a request whose handler has no effect outside them.
 //!
-//! Contract: a flow counts as unfinished from its call until it has ended or is known not to have begun. A flow in a task that the
-//! handler spawns is not seen.
+//! Contract: a flow counts as unfinished from its call until it has ended or is known not to have begun. A call that is
+//! made in a task that the handler spawns is not seen.
 
 use super::error::FlowError;
+use futures_util::FutureExt as _;
 use hapax_core::{Address, Fingerprint, Invalid, LogTime, Operation};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -42,6 +43,11 @@ pub(crate) struct RequestFlows {
 }
 
 impl RequestFlows {
+    /// Those of this task's request.
+    pub(super) fn current() -> Option<Arc<Self>> {
+        OF_HANDLER.try_with(Arc::clone).ok()
+    }
+
     /// Runs a handler. Returns its response, and one of its flows that has not ended.
     pub(crate) async fn of<T>(key: RequestKey, handler: impl Future<Output = T>) -> (T, Option<Unended>) {
         let flows = Arc::new(Self { key, taken_by: Mutex::default(), unended: Mutex::default() });
@@ -54,7 +60,7 @@ impl RequestFlows {
 /// The key of this task's request, which each operation may take once.
 pub(super) fn take_key(operation: &Operation) -> Result<RequestKey, Invalid> {
     let why = "is missing: `execute_in_request` needs the task of a request with a key, under a layer with `only_flows`";
-    let flows = OF_HANDLER.try_with(Arc::clone).map_err(|_| Invalid::new("key", why))?;
+    let flows = RequestFlows::current().ok_or(Invalid::new("key", why))?;
     if flows.key.address.operation() == operation.as_str() {
         return Err(Invalid::new("operation", "is the layer's, so the flow would wait for its own request"));
     }
@@ -67,17 +73,21 @@ pub(super) fn take_key(operation: &Operation) -> Result<RequestKey, Invalid> {
     Ok(flows.key.clone())
 }
 
-/// Makes the call of a flow, and notes for this task's request whether it has ended.
-pub(super) async fn watch<T>(
-    address: &Address,
+/// Makes the call of a flow, and notes for its request whether it has ended.
+pub(super) fn watch<T>(
+    flows: Option<Arc<RequestFlows>>,
+    address: Address,
     call: impl Future<Output = Result<T, FlowError>>,
-) -> Result<T, FlowError> {
-    let Ok(flows) = OF_HANDLER.try_with(Arc::clone) else { return call.await };
-    // The handler may drop the call, while the flow goes on.
-    flows.unended.lock().insert(address.clone(), Unended::InFlight(Duration::ZERO));
-    let result = call.await;
+) -> impl Future<Output = Result<T, FlowError>> {
+    // The handler may drop the call or hand it to another task, while the flow goes on.
+    if let Some(flows) = &flows {
+        flows.unended.lock().insert(address.clone(), Unended::InFlight(Duration::ZERO));
+    }
+    call.inspect(move |result| flows.into_iter().for_each(|flows| note_end(&flows, &address, result)))
+}
 
-    let unended = match &result {
+fn note_end<T>(flows: &RequestFlows, address: &Address, result: &Result<T, FlowError>) {
+    let unended = match result {
         Err(FlowError::InFlight(it)) => Some(Unended::InFlight(it.retry_after)),
         Err(FlowError::InDoubt { .. }) => Some(Unended::InDoubt),
         Err(FlowError::Mismatch(_)) => Some(Unended::Mismatch),
@@ -89,5 +99,4 @@ pub(super) async fn watch<T>(
         Some(unended) => flows.unended.lock().insert(address.clone(), unended),
         None => flows.unended.lock().remove(address),
     };
-    result
 }

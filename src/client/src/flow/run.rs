@@ -160,7 +160,6 @@ impl<'a, T: Serialize + DeserializeOwned + Send + 'a> Step<'a, T> {
                 Ok(Finding::Rejected(value)) => found(OutcomeClass::Rejected, value),
                 Ok(Finding::NothingHappened) => Err(LookedUp::Nothing),
                 Ok(Finding::Unknown) => Err(LookedUp::Unknown),
-                Err(Failure::Rejected(rejection)) if !rejection.is_of_step => Ok(*rejection.outcome),
                 Err(error) => {
                     tracing::warn!(step = name, %error, "the lookup of a step has failed");
                     Err(LookedUp::Unknown)

@@ -25,6 +25,7 @@ impl Route {
             stated,
             whole: response.body().as_ref().map(|body| (body, None)),
             has_begun: false,
+            is_repeat: false,
             is_grpc: false,
         };
         match self.judge(&answered).ending {

@@ -5,6 +5,7 @@
 //! 401 with a challenge, a redirect that repeats the request, and a refusal that asks for a retry.
 
 use super::grpc;
+use hapax_core::reply::Granted;
 use http::header::WWW_AUTHENTICATE;
 use http::{HeaderMap, StatusCode};
 
@@ -53,6 +54,11 @@ pub(crate) fn take_stated(headers: &mut HeaderMap) -> Option<Outcome> {
         tracing::warn!(?name, "ignored an unknown value of the header Hapax-Outcome");
     }
     outcome
+}
+
+/// Whether a grant lets a handler run again although an earlier attempt may have had an effect: within a window, or in a flow.
+pub(crate) fn is_repeat(granted: &Granted, only_flows: bool) -> bool {
+    granted.flow.as_ref().map_or(only_flows && granted.attempt > 1, |flow| flow.is_repeat)
 }
 
 /// The outcome of a response for which none is stated or configured.

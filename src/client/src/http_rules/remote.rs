@@ -53,6 +53,7 @@ pub struct Keyed {
 pub struct Context {
     exact: [u8; 32],
     is_grpc: bool,
+    is_repeat: bool,
     target: Target,
 }
 
@@ -90,19 +91,24 @@ pub struct Handled {
 }
 
 impl Context {
-    /// Its text. Frozen, since a node of another version may get it.
+    /// Its text, for the holder of this grant. Frozen, since a node of another version may get it.
     #[must_use]
-    pub fn encode(&self) -> String {
-        BASE64_URL_SAFE_NO_PAD
-            .encode([&[self.is_grpc.into()], &self.exact[..], &self.target.to_bytes()].concat())
+    pub fn encode(&self, granted: &Granted, only_flows: bool) -> String {
+        let flags = u8::from(self.is_grpc) | u8::from(outcome::is_repeat(granted, only_flows)) << 1;
+        BASE64_URL_SAFE_NO_PAD.encode([&[flags], &self.exact[..], &self.target.to_bytes()].concat())
     }
 
     /// The context with this text.
     #[must_use]
     pub fn decode(text: &str) -> Option<Self> {
         let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok()?;
-        let ([is_grpc @ (0 | 1), exact @ ..], target) = bytes.split_first_chunk::<33>()? else { return None };
-        Some(Self { exact: *exact, is_grpc: *is_grpc == 1, target: Target::from_bytes(target)? })
+        let ([flags @ 0..4, exact @ ..], target) = bytes.split_first_chunk::<33>()? else { return None };
+        Some(Self {
+            exact: *exact,
+            is_grpc: flags & 1 != 0,
+            is_repeat: flags & 2 != 0,
+            target: Target::from_bytes(target)?,
+        })
     }
 
     fn redirect(&self, address: &Address) -> Redirect {
@@ -135,7 +141,8 @@ impl Route {
         Ok(key.map(|key| {
             let identity = self.identify(request, body, REQUEST_BYTES);
             let is_grpc = grpc::expects_status(&request.headers);
-            let context = Context { exact: identity.exact, is_grpc, target: Target::of(request) };
+            let context =
+                Context { exact: identity.exact, is_grpc, is_repeat: false, target: Target::of(request) };
             Keyed {
                 key,
                 print: identity.print,
@@ -197,6 +204,7 @@ impl Route {
             status: parts.status,
             stated: outcome::take_stated(&mut parts.headers).or(crash),
             has_begun,
+            is_repeat: context.is_repeat,
             headers: &parts.headers,
             whole: body.as_ref().map(|body| (body, None)),
             is_grpc: context.is_grpc,

@@ -52,6 +52,8 @@ pub(crate) struct Answered<'a> {
     pub(crate) stated: Option<Outcome>,
     /// Whether the work is known to have begun, as by the handler's own mark or checkpoint.
     pub(crate) has_begun: bool,
+    /// Whether an earlier attempt may have done a part of the work, which this one [repeats](super::outcome::is_repeat).
+    pub(crate) is_repeat: bool,
     /// The body with its trailers, unless it is a stream or too large.
     pub(crate) whole: Option<(&'a Bytes, Option<&'a HeaderMap>)>,
     /// Whether the request was gRPC-Web.
@@ -254,7 +256,11 @@ impl Route {
         let grpc = grpc::status_of(headers, frames, answered.is_grpc).filter(|_| self.webhook.is_none());
         let outcome = stated.unwrap_or_else(|| match self.webhook {
             Some(_) => webhook::outcome_of(status),
-            None => outcome::infer(status, headers, grpc, has_begun),
+            None => match outcome::infer(status, headers, grpc, has_begun) {
+                // The refusal may be of the repeat alone, or follow from the earlier attempt's effect.
+                Outcome::Rejected if answered.is_repeat => Outcome::InDoubt,
+                inferred => inferred,
+            },
         });
 
         // A stated release asks for the service to be called again, for example after a redirect to a login page.
@@ -268,6 +274,9 @@ impl Route {
         };
         let remedy = match stated {
             Some(_) => "",
+            None if answered.is_repeat => {
+                " in a repeat; a final refusal needs the header `Hapax-Outcome: rejected`"
+            }
             None if has_begun => " after the work had begun",
             None => {
                 "; if that proves that nothing was done, send the header `Hapax-Outcome: release` or set `outcomes`"
@@ -312,6 +321,7 @@ impl Route {
             headers: &parts.headers,
             whole: body.as_ref().map(|body| (body, None)),
             has_begun: false,
+            is_repeat: false,
             is_grpc: false,
         };
         let is_final = self.stated(&answered).is_some() || !outcome::may_be_of_lookup(parts.status);

@@ -45,6 +45,7 @@ pub(super) async fn read(answer: Response<Body>, settings: &Settings, share: Sha
             headers: &parts.headers,
             stated,
             has_begun: call.execution.has_begun() || call.inner_claims.are_any(),
+            is_repeat: outcome::is_repeat(call.execution.granted(), settings.only_flows),
             whole,
             is_grpc: call.is_grpc,
         })

@@ -199,6 +199,9 @@ async fn a_row_is_pruned_a_whole_memory_after_its_flow_has_ended() {
         ledger.client.flow("acme", "pay", unfinished).unwrap().execute("k", &1).await.unwrap_err();
         one_step(&ledger, "one", "b").await.unwrap();
 
+        let foreign = "INSERT INTO hapax_steps VALUES ('a', 'f', '{}', 'names no flow', 1, 1)";
+        sqlx::raw_sql(foreign).execute(&ledger.direct).await.unwrap();
+
         let mut deleted = Vec::new();
         for _ in 0..4 {
             deleted.push(ledger.client.prune(&ledger.pool).await.unwrap());

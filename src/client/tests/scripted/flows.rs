@@ -423,3 +423,64 @@ async fn reconcile_leaves_a_flow_alone() {
     let reconciled = job.run::<(), String, _>(async |_| unreachable!("it knows one effect")).await.unwrap();
     assert_eq!(reconciled.unknown, 1);
 }
+
+#[tokio::test]
+async fn a_verdict_whose_result_does_not_fit_can_be_given_again() {
+    let client = Cluster::new().client().await;
+    let function = async |mut run: Run, _: u32| {
+        let receipt: String = run.step("psp", |_| async { Err("timed out".into()) }).await?;
+        run.step("mail", |_| async { Ok(receipt) }).await
+    };
+    let flow = client.flow("acme", "pay", function).unwrap();
+    flow.execute("k", &1).await.unwrap_err();
+
+    // `--complete success` without `--result`.
+    verdict(&client, &order("k"), "psp", Some("")).await;
+    assert!(matches!(flow.execute("k", &1).await, Err(FlowError::InFlight(it)) if it.is_blocked));
+
+    verdict(&client, &order("k"), "psp", Some(r#""ch_1""#)).await;
+    assert_eq!(flow.execute("k", &1).await.unwrap(), "ch_1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_error_of_a_lookup_does_not_refuse_its_step() {
+    let cluster = Cluster::new();
+    let client = cluster.client().await;
+    let function = async |mut run: Run, _: u32| {
+        let charge = run.step::<(), _>("psp", |_| async { Err("timed out after the charge".into()) });
+        // The provider's client makes a refusal of each 4xx.
+        let find = |_| async { Err::<Finding<()>, _>(Failure::reject("403: this API key may not search")) };
+        charge.lookup(Duration::from_mins(15), find).await
+    };
+    let flow = client.flow("acme", "pay", function).unwrap();
+    flow.execute("k", &1).await.unwrap_err();
+
+    cluster.advance(Duration::from_mins(16));
+    let result = flow.execute("k", &1).await;
+    assert!(matches!(result, Err(FlowError::InFlight(_))), "{result:?}");
+    assert!(record(&client, &order("k")).await.flow().is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_optional_argument_does_not_block_an_unfinished_flow() {
+    #[derive(Serialize, Deserialize)]
+    struct Item {
+        cents: u32,
+    }
+    #[derive(Serialize, Deserialize)]
+    struct NewItem {
+        cents: u32,
+        coupon: Option<String>,
+    }
+
+    let client = Cluster::new().client().await;
+    let old = async |mut run: Run, _: Vec<Item>| {
+        run.step("psp", |_| async { Ok(()) }).await?;
+        Err::<(), _>("the ledger is away".into())
+    };
+    client.flow("acme", "pay", old).unwrap().execute("k", &vec![Item { cents: 5 }]).await.unwrap_err();
+
+    let new = async |mut run: Run, _: Vec<NewItem>| run.step("psp", |_| async { Ok(()) }).await;
+    tokio::spawn(client.flow("acme", "pay", new).unwrap().worker());
+    until_completed(&client, &order("k")).await;
+}

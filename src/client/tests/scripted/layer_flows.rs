@@ -5,11 +5,12 @@ use axum::http::{Request, StatusCode};
 use axum::routing::{MethodRouter, post};
 use axum::{Extension, Router};
 use hapax_client::flow::{Failure, FlowError, Run};
-use hapax_client::layer::{IdempotencyLayer, caller};
+use hapax_client::layer::{IdempotencyLayer, Outcome, caller};
 use hapax_client::testing::Cluster;
 use hapax_client::{Client, Execution};
 use parking_lot::Mutex;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::time::Duration;
 use tower_service::Service as _;
 
@@ -113,5 +114,80 @@ async fn a_failure_leaves_no_doubt_with_either_option() {
             [500, retry_gets]
         );
         assert!(keys.lock().windows(2).all(|pair| pair[0] == pair[1]));
+    }
+}
+
+async fn status(handler: &MethodRouter, layer: &IdempotencyLayer, body: &str) -> u16 {
+    let mut routes = Router::new().route("/", handler.clone()).route_layer(layer.clone());
+    let request = Request::post("/").header("x-merchant", "m-1").header("idempotency-key", "k");
+    let request = request.body(Body::from(body.to_owned())).expect("valid");
+    routes.call(request).await.expect("an answer").status().as_u16()
+}
+
+/// It fails once after its charge.
+async fn fails_once(mut run: Run, _: String) -> Result<(), Failure> {
+    run.step("psp", |_| async { Ok(()) }).await?;
+    if run.attempt() == 1 { Err("the ledger is away".into()) } else { Ok(()) }
+}
+
+#[tokio::test]
+async fn a_retry_that_is_refused_before_its_unfinished_flow_is_not_stored() {
+    let client = Cluster::new().client().await;
+    let flow = client.flow("acme", "pay", fails_once).unwrap();
+    let calls = Arc::new(AtomicU32::new(0));
+    // A check without an effect, such as of the balance that the flow has just lowered.
+    let handler = post(move |order: String| async move {
+        if calls.fetch_add(1, SeqCst) == 1 {
+            return StatusCode::PAYMENT_REQUIRED;
+        }
+        flow.execute_in_request(&order).await.map_or(StatusCode::BAD_GATEWAY, |()| StatusCode::CREATED)
+    });
+
+    let layer = layer(&client).only_flows();
+    let mut statuses = Vec::new();
+    for _ in 0..3 {
+        statuses.push(status(&handler, &layer, "tea").await);
+    }
+    assert_eq!(statuses, [409, 402, 201]);
+}
+
+#[tokio::test]
+async fn a_call_that_the_handler_hands_to_another_task_is_still_seen() {
+    let client = Cluster::new().client().await;
+    let flow = client.flow("acme", "pay", fails_once).unwrap();
+    let handler = post(move |order: String| async move {
+        let paid = tokio::spawn(flow.execute_in_request(&order).into_future()).await.unwrap();
+        paid.map_or(StatusCode::PAYMENT_REQUIRED, |()| StatusCode::CREATED)
+    });
+
+    let layer = layer(&client).only_flows();
+    assert_eq!([status(&handler, &layer, "tea").await, status(&handler, &layer, "tea").await], [409, 201]);
+}
+
+#[tokio::test]
+async fn a_route_with_a_window_stores_no_refusal_that_only_the_repeat_has_met() {
+    let layer = layer(&Cluster::new().client().await).repeat_within(Duration::from_hours(1));
+    let calls = Arc::new(AtomicU32::new(0));
+    // The provider times out, says that the key is in use, and then replays its charge.
+    let answers = [StatusCode::GATEWAY_TIMEOUT, StatusCode::CONFLICT, StatusCode::CREATED];
+    let handler = post(move || async move { answers[calls.fetch_add(1, SeqCst) as usize] });
+
+    let mut statuses = Vec::new();
+    for _ in 0..3 {
+        statuses.push(status(&handler, &layer, "tea").await);
+    }
+    assert_eq!(statuses, [504, 409, 201]);
+}
+
+#[tokio::test]
+async fn a_route_with_a_window_stores_a_refusal_if_nothing_has_happened_before() {
+    let layer = layer(&Cluster::new().client().await).repeat_within(Duration::from_hours(1));
+    let layer = layer.outcome(StatusCode::TOO_MANY_REQUESTS, Outcome::Release);
+    let calls = Arc::new(AtomicU32::new(0));
+    let answers = [StatusCode::TOO_MANY_REQUESTS, StatusCode::PAYMENT_REQUIRED, StatusCode::CREATED];
+    let handler = post(move || async move { answers[calls.fetch_add(1, SeqCst) as usize] });
+
+    for expected in [429, 402, 402] {
+        assert_eq!(status(&handler, &layer, "tea").await, expected);
     }
 }

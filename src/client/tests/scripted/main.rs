@@ -9,6 +9,7 @@ mod executing;
 mod first_sent;
 #[cfg(feature = "testing")]
 mod flow_cases;
+#[cfg(all(feature = "testing", feature = "tower"))]
 #[cfg(feature = "testing")]
 mod flows;
 mod holder;

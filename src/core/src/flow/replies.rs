@@ -21,6 +21,8 @@ pub struct FlowGrant {
     pub fingerprint: Fingerprint,
     /// For how long such a row must outlast the flow, ms (F13).
     pub keep_rows_ms: u64,
+    /// Whether an earlier attempt at its open step has an unknown outcome (F4).
+    pub is_repeat: bool,
 }
 
 /// What a holder must do about the step that it has reached. The tags are frozen.

@@ -10,7 +10,7 @@ use crate::command::{Claim, Command, Resolve};
 use crate::error::{ErrorCode, Refusal};
 use crate::flow::{Flow, FlowVerdict, Form, Moment, Next, Step, StepKind};
 use crate::record::{OpenCause, Record, State};
-use crate::reply::Reply;
+use crate::reply::{Granted, Reply};
 use crate::time::LogTime;
 use crate::token::Token;
 use crate::transition::{Change, Transition, VerbInput};
@@ -60,7 +60,11 @@ pub(super) fn check_claim(
     if judged != decided
         && let Some(record) = run_at_once(claim, granted, unfinished.is_some(), site.at.time)
     {
-        return Transition::put(decided.reply, record);
+        let mut reply = decided.reply;
+        if let Reply::Granted(Granted { flow: Some(flow), .. }) = &mut reply {
+            flow.is_repeat = true;
+        }
+        return Transition::put(reply, record);
     }
 
     // An unfinished flow outlasts the memory after which a gap is forgotten, and no import has its lost steps.

@@ -121,5 +121,6 @@ pub(super) fn grant_of(record: &Record) -> Option<Box<FlowGrant>> {
         has_arguments: !flow.arguments.is_empty(),
         fingerprint: record.fingerprint,
         keep_rows_ms: record.terms.retention_success_ms.saturating_add(record.terms.memory_ms),
+        is_repeat: flow.open_step().is_some_and(|(_, open)| open.is_repeated),
     }))
 }

@@ -1,7 +1,7 @@
 //! resolve, for a flow that nobody holds: a verdict on its last step, or on the whole of it.
 //!
 //! After a verdict on a step, the flow goes on. So it does after a release of the whole; if that was in doubt, each later step then
-//! counts as begun (F12). An outcome for the whole ends it, whatever its steps have done.
+//! counts as begun (F12). The outcome of a step that blocks its flow can be replaced. An outcome for the whole ends it, whatever its steps have done.
 
 use super::step::{ended, invalid};
 use super::{Owner, complete};
@@ -40,7 +40,7 @@ pub(crate) fn apply(verdict: &FlowVerdict<Resolve>, input: &VerbInput<'_>) -> Tr
     let decided = match &verdict.step {
         Some(_) if record.is_wholly_in_doubt() => Err(invalid(
             "step",
-            "the whole flow is in doubt, since it may have gone further: resume it first",
+            "the whole flow is in doubt, since it may have gone further: resume it first, with `--flow --release`",
         )),
         Some(name) => decide_step(name, resolve, flow).map(|flow| go_on(record, flow, input)),
         None => decide_whole(&resolve.verdict, (record, flow), input),
@@ -63,14 +63,17 @@ pub(crate) fn apply(verdict: &FlowVerdict<Resolve>, input: &VerbInput<'_>) -> Tr
 #[expect(clippy::result_large_err, reason = "it is returned at once")]
 fn decide_step(name: &StepName, resolve: &Resolve, mut flow: Flow) -> Result<Flow, Transition> {
     let room = limits::RESULT_BYTES.saturating_sub(flow.size_bytes()) as u64;
+    let is_blocked = flow.is_blocked;
     let Some(entry) = flow.steps.last_mut().filter(|entry| entry.name == *name) else {
         return Err(Transition::keep(Reply::NotInDoubt));
     };
 
+    // No later step has used it. A transaction's outcome is its row's.
+    let may_replace = is_blocked && entry.kind == StepKind::Step && resolve.verdict.outcome().is_some();
+
     entry.state = match (&entry.state, resolve.verdict.outcome()) {
-        (EntryState::Ended(_) | EntryState::NotHappened(_), _) => {
-            return Err(Transition::keep(Reply::NotInDoubt));
-        }
+        (EntryState::NotHappened(_), _) => return Err(Transition::keep(Reply::NotInDoubt)),
+        (EntryState::Ended(_), _) if !may_replace => return Err(Transition::keep(Reply::NotInDoubt)),
         // F6: a frozen holder could still commit.
         (EntryState::Open(_), _) if entry.kind != StepKind::Step => {
             return Err(invalid("step", "a transaction or a read needs no verdict: it runs again"));

@@ -191,6 +191,12 @@ fn why_unfinished(flow: &Flow, position: usize, finish: &Finish) -> Option<Stop>
 /// Why an attempt cannot go on past this step.
 pub(super) fn why_not_passed(entry: &Entry) -> Option<Stop> {
     match entry.state {
+        EntryState::Open(open) if entry.kind == StepKind::Transaction && open.is_repeated => {
+            Some(waiting(format!(
+                "an earlier attempt could still commit `{}`, so the flow goes on only after its success or refusal",
+                entry.name
+            )))
+        }
         // F7.
         EntryState::Open(_) => Some(waiting(format!("the outcome of the step `{}` is unknown", entry.name))),
         EntryState::Spent(_) => Some(spent(&entry.name)),

@@ -32,8 +32,13 @@ pub(crate) fn asks() -> Vec<(&'static str, Ask)> {
 
 pub(crate) fn replies() -> Vec<(&'static str, Reply)> {
     let (started, since) = (WallTime(5), LogTime(9));
-    let grant =
-        FlowGrant { started, has_arguments: true, fingerprint: Fingerprint::EMPTY, keep_rows_ms: 900 };
+    let grant = FlowGrant {
+        started,
+        has_arguments: true,
+        fingerprint: Fingerprint::EMPTY,
+        keep_rows_ms: 900,
+        is_repeat: true,
+    };
     let stopped = || {
         Some(Box::new(Stopped { step: Some(name()), cause: Reason::new("down").unwrap(), is_blocked: true }))
     };

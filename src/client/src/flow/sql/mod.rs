@@ -95,9 +95,9 @@ impl Execute {
                 result_of(outcome)
             }
             Ok(Err(Failure::NothingHappened { reason, source })) => {
-                claim.release_one_step(&reason, true).await;
+                let is_released = claim.release_one_step(&reason, true).await;
                 let source = source.unwrap_or_else(|| reason.as_str().into());
-                Err(if is_first {
+                Err(if is_first && is_released {
                     FlowError::Failed(source)
                 } else {
                     FlowError::unfinished(reason, Some(source))

@@ -7,8 +7,8 @@ use super::row::{now_ms, owner_of};
 use crate::client::Client;
 use crate::flow::BoxError;
 use crate::reply::GetReply;
-use hapax_core::StateKind;
 use hapax_core::request::GetAsk;
+use hapax_core::{ErrorCode, StateKind};
 use sqlx::Pool;
 
 impl Client {
@@ -46,9 +46,15 @@ impl Client {
     }
 
     async fn is_unfinished(&self, flow: &str) -> Result<bool, BoxError> {
-        let (address, revision) = owner_of(flow).ok_or("a row of hapax_steps does not name its flow")?;
+        // A row whose flow cannot be read, such as another service's, is kept, and holds up no other one.
+        let Some((address, revision)) = owner_of(flow) else { return Ok(true) };
         let get = GetAsk { address, fingerprint: None, wait_ms: 0, stale: false };
-        let GetReply::State(view) = Box::pin(self.get(get)).await?.reply;
+        let GetReply::State(view) = match Box::pin(self.get(get)).await {
+            Err(error) if matches!(error.code(), ErrorCode::Forbidden | ErrorCode::Invalid) => {
+                return Ok(true);
+            }
+            replied => replied?.reply,
+        };
 
         let has_no_outcome = matches!(view.state, StateKind::Claimed | StateKind::Open | StateKind::InDoubt);
         Ok(view.revisions.map(|it| it.last) == revision && (has_no_outcome || view.is_erased_doubt()))

@@ -289,6 +289,7 @@ fn the_flow_goes_on_after_a_verdict_that_names_its_step() {
     for _ in 0..2 {
         assert_eq!(cluster.resolve(Some("a"), Some(success())), Reply::Resolved);
     }
+    assert_eq!(told(&cluster.resolve(Some("a"), None)), "not_in_doubt", "it blocks nothing");
     assert_eq!(
         cluster.step(first, 1, refused(), complete()),
         "unfinished",

@@ -276,7 +276,10 @@ async fn claim(
     let unseen = cluster.warn_of_unseen(&tenant, &operation, places);
     let step = route.claim(cluster, &ask, &context).await;
     log_warnings(&step, operation.as_str());
-    let context = matches!(step.answer.reply, Reply::Granted(_)).then(|| context.encode());
+    let context = match &step.answer.reply {
+        Reply::Granted(granted) => Some(context.encode(granted, only_flows)),
+        _ => None,
+    };
     let (key, key_encoding) = Some(encoding::text(key.as_bytes())).unzip();
     let takes_mark = context.is_some().then_some(true);
     let fingerprint = ask.fingerprint.filter(|_| only_flows && context.is_some());
