@@ -278,7 +278,7 @@ impl Summary {
     fn missing(&self) -> Vec<&'static str> {
         let is_missing = |what: &&str| self.happened.get(*what).is_none_or(|(sum, _)| *sum == 0);
         match self.payments.is_empty() {
-            _ if self.seeds < ENOUGH_SEEDS => return Vec::new(),
+            _ if self.seeds < ENOUGH_SEEDS => Vec::new(),
             true => {
                 regions::NEEDED.into_iter().filter(is_missing).filter(|_| !self.happened.is_empty()).collect()
             }
