@@ -34,7 +34,7 @@ async fn resume(cluster: &TestCluster, reply: &str) -> Result<Value> {
     let seen = until("the flow to be due", WITHIN, async || {
         let page =
             http::get(&cluster.api_addr(0), "/v1/flows?due=true").await.map_err(|it| it.to_string())?.1;
-        let token = serde_json::from_str::<Value>(&page).unwrap_or_default()["rows"][0]["token"].take();
+        let token = serde_json::from_str::<Value>(&page).unwrap_or_default()["rows"][0]["token"].clone();
         if token.is_string() { Ok(token) } else { Err(page) }
     });
     let token = call(cluster, "claim", json!({"resumes": seen.await?}), "granted").await?["token"].take();
