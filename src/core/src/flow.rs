@@ -21,3 +21,10 @@ pub use step_key::StepKey;
 
 /// The first command format that has flows.
 pub const FORMAT: u8 = 5;
+
+/// Whether a checkpoint is that of a request which has called flows. They have records of their own, so its holder cannot vouch
+/// that nothing happened.
+#[must_use]
+pub fn names_flows(checkpoint: &crate::Blob) -> bool {
+    checkpoint.as_slice().starts_with(br#"{"hapax_flows""#)
+}

@@ -18,6 +18,8 @@ pub struct Execution {
     revision: Option<Revision>,
     previous: Option<u64>,
     holding: Arc<Holding>,
+    /// Whether the checkpoint is taken, since it names the flows of a request.
+    refuses_checkpoints: bool,
 }
 
 impl Execution {
@@ -31,7 +33,12 @@ impl Execution {
         (revision, previous): (Option<Revision>, Option<u64>),
         holding: Arc<Holding>,
     ) -> Self {
-        Self { granted: Arc::new(granted), revision, previous, holding }
+        Self { granted: Arc::new(granted), revision, previous, holding, refuses_checkpoints: false }
+    }
+
+    #[cfg(feature = "tower")]
+    pub(crate) fn without_checkpoints(self, refuses_checkpoints: bool) -> Self {
+        Self { refuses_checkpoints, ..self }
     }
 
     /// The address that the work runs for.
@@ -113,6 +120,10 @@ impl Execution {
     /// # Errors
     /// [`HoldError::Lost`], or the call's own error: the stored recovery point may then be the old or the new one.
     pub async fn checkpoint(&self, point: impl Into<Blob>) -> Result<(), HoldError> {
+        if self.refuses_checkpoints {
+            let invalid = Invalid::new("checkpoint", "is not for a route with `only_flows`: use a step");
+            return Err(crate::Error::from(invalid).into());
+        }
         self.holding.has_begun.store(true, Ordering::Release);
         self.holding.renew_in_time(Some(point.into()), false).await
     }

@@ -4,8 +4,10 @@
 //! made in a task that the handler spawns is not seen.
 
 use super::error::FlowError;
-use futures_util::FutureExt as _;
-use hapax_core::{Address, Fingerprint, Invalid, LogTime, Operation};
+use crate::execute::{Execution, HoldError};
+use crate::http_rules::request_flows::{CalledFlows, Overruled};
+use futures_util::TryFutureExt as _;
+use hapax_core::{Address, ErrorCode, Fingerprint, Invalid, LogTime, Operation, Refusal};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,23 +25,16 @@ pub(crate) struct RequestKey {
     pub(crate) first_sent: Option<LogTime>,
 }
 
-/// Why the client of a request must not get its handler's response.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Unended {
-    /// It may ask again after this time.
-    InFlight(Duration),
-    InDoubt,
-    Mismatch,
-    Unavailable,
-}
-
 /// The flows of one run of a handler.
 #[derive(Debug)]
 pub(crate) struct RequestFlows {
     key: RequestKey,
+    execution: Execution,
+    /// Its checkpoint. The lock keeps the writes in order.
+    called: tokio::sync::Mutex<CalledFlows>,
     /// The operations that have taken that key.
     taken_by: Mutex<Vec<Operation>>,
-    unended: Mutex<BTreeMap<Address, Unended>>,
+    unended: Mutex<BTreeMap<Address, Overruled>>,
 }
 
 impl RequestFlows {
@@ -49,11 +44,36 @@ impl RequestFlows {
     }
 
     /// Runs a handler. Returns its response, and one of its flows that has not ended.
-    pub(crate) async fn of<T>(key: RequestKey, handler: impl Future<Output = T>) -> (T, Option<Unended>) {
-        let flows = Arc::new(Self { key, taken_by: Mutex::default(), unended: Mutex::default() });
+    pub(crate) async fn of<T>(
+        key: RequestKey,
+        execution: &Execution,
+        handler: impl Future<Output = T>,
+    ) -> (T, Option<Overruled>) {
+        let called = CalledFlows::of(execution.last_checkpoint()).into();
+        let flows = Arc::new(Self {
+            key,
+            execution: execution.clone(),
+            called,
+            taken_by: Mutex::default(),
+            unended: Mutex::default(),
+        });
         let response = OF_HANDLER.scope(Arc::clone(&flows), handler).await;
         let unended = flows.unended.lock().values().next().copied();
         (response, unended)
+    }
+
+    /// Names a flow in the request's checkpoint. The flow must not be claimed before this has succeeded.
+    async fn note_call(&self, flow: &Address) -> Result<(), FlowError> {
+        let mut called = self.called.lock().await;
+        let Some(more) = called.with(flow) else { return Ok(()) };
+        self.execution.checkpoint(more.to_bytes()).await.map_err(|error| match error {
+            HoldError::Call(error) => FlowError::Claim(error),
+            HoldError::Lost => FlowError::Claim(
+                Refusal::definite(ErrorCode::Unavailable, "the request's lease is lost").into(),
+            ),
+        })?;
+        *called = more;
+        Ok(())
     }
 }
 
@@ -81,18 +101,23 @@ pub(super) fn watch<T>(
 ) -> impl Future<Output = Result<T, FlowError>> {
     // The handler may drop the call or hand it to another task, while the flow goes on.
     if let Some(flows) = &flows {
-        flows.unended.lock().insert(address.clone(), Unended::InFlight(Duration::ZERO));
+        flows.unended.lock().insert(address.clone(), Overruled::InFlight(Duration::ZERO));
     }
-    call.inspect(move |result| flows.into_iter().for_each(|flows| note_end(&flows, &address, result)))
+    async move {
+        let Some(flows) = flows else { return call.await };
+        let result = flows.note_call(&address).and_then(|()| call).await;
+        note_end(&flows, &address, &result);
+        result
+    }
 }
 
 fn note_end<T>(flows: &RequestFlows, address: &Address, result: &Result<T, FlowError>) {
     let unended = match result {
-        Err(FlowError::InFlight(it)) => Some(Unended::InFlight(it.retry_after)),
-        Err(FlowError::InDoubt { .. }) => Some(Unended::InDoubt),
-        Err(FlowError::Mismatch(_)) => Some(Unended::Mismatch),
+        Err(FlowError::InFlight(it)) => Some(Overruled::InFlight(it.retry_after)),
+        Err(FlowError::InDoubt { .. }) => Some(Overruled::InDoubt),
+        Err(FlowError::Mismatch(_)) => Some(Overruled::Mismatch),
         // An earlier attempt may have begun it.
-        Err(FlowError::Claim(_)) => Some(Unended::Unavailable),
+        Err(FlowError::Claim(_)) => Some(Overruled::Unavailable),
         _ => None,
     };
     match unended {

@@ -23,6 +23,7 @@ pub(crate) mod problem;
 pub(crate) mod redirect;
 pub mod remote;
 pub(crate) mod replay;
+pub(crate) mod request_flows;
 pub(crate) mod route;
 mod signature;
 pub(crate) mod webhook;

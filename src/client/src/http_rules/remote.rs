@@ -10,6 +10,7 @@ use super::outcome::{self, Outcome};
 use super::places::Place;
 use super::problem::Problem;
 use super::redirect::Redirect;
+use super::request_flows::{CalledFlows, Overruled, REFUSED_AFTER_FLOW, Told};
 use super::route::{Answered, Route};
 use super::{KeyPresence, REQUEST_BYTES, grpc, key, replay};
 use crate::error::Error;
@@ -18,6 +19,7 @@ use crate::fingerprint::Print;
 use crate::verbs::unexpected_reply;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use bytes::Bytes;
+use hapax_core::flow::names_flows;
 use hapax_core::reply::{Granted, Mismatch};
 use hapax_core::request::{ClaimAsk, CompleteAsk, ReleaseAsk, ResolveAsk};
 use hapax_core::{
@@ -54,6 +56,8 @@ pub struct Context {
     exact: [u8; 32],
     is_grpc: bool,
     is_repeat: bool,
+    /// The flows of earlier attempts.
+    flows: CalledFlows,
     target: Target,
 }
 
@@ -95,18 +99,25 @@ impl Context {
     #[must_use]
     pub fn encode(&self, granted: &Granted, only_flows: bool) -> String {
         let flags = u8::from(self.is_grpc) | u8::from(outcome::is_repeat(granted, only_flows)) << 1;
-        BASE64_URL_SAFE_NO_PAD.encode([&[flags], &self.exact[..], &self.target.to_bytes()].concat())
+        let text =
+            BASE64_URL_SAFE_NO_PAD.encode([&[flags], &self.exact[..], &self.target.to_bytes()].concat());
+        match granted.checkpoint.as_ref().filter(|it| only_flows && names_flows(it)) {
+            Some(flows) => format!("{text}.{}", BASE64_URL_SAFE_NO_PAD.encode(flows.as_slice())),
+            None => text,
+        }
     }
 
     /// The context with this text.
     #[must_use]
     pub fn decode(text: &str) -> Option<Self> {
+        let (text, flows) = text.split_once('.').unwrap_or((text, ""));
         let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok()?;
         let ([flags @ 0..4, exact @ ..], target) = bytes.split_first_chunk::<33>()? else { return None };
         Some(Self {
             exact: *exact,
             is_grpc: flags & 1 != 0,
             is_repeat: flags & 2 != 0,
+            flows: CalledFlows::of(Some(&BASE64_URL_SAFE_NO_PAD.decode(flows).ok()?.into())),
             target: Target::from_bytes(target)?,
         })
     }
@@ -141,8 +152,13 @@ impl Route {
         Ok(key.map(|key| {
             let identity = self.identify(request, body, REQUEST_BYTES);
             let is_grpc = grpc::expects_status(&request.headers);
-            let context =
-                Context { exact: identity.exact, is_grpc, is_repeat: false, target: Target::of(request) };
+            let context = Context {
+                exact: identity.exact,
+                is_grpc,
+                is_repeat: false,
+                flows: CalledFlows::default(),
+                target: Target::of(request),
+            };
             Keyed {
                 key,
                 print: identity.print,
@@ -209,6 +225,13 @@ impl Route {
             whole: body.as_ref().map(|body| (body, None)),
             is_grpc: context.is_grpc,
         });
+        if let Some(overruled) = context.flows.overrule(calls, Told::of(&judged, has_begun)).await {
+            let reason = Reason::new(overruled.reason()).ok();
+            let answer = record(calls, Ask::Release(ReleaseAsk { address, token, reason })).await;
+            let warnings = (overruled == Overruled::Ran).then_some(REFUSED_AFTER_FLOW).into_iter().collect();
+            let step = Step { answer, response: Some(overruled.problem().into_bytes()), warnings };
+            return Ended { outcome: "release", step };
+        }
         if let Some(metadata) = judged.redirect.filter(|_| !token.is_none()) {
             context.redirect(&address).store(calls, metadata).await;
         }

@@ -64,6 +64,8 @@ pub(crate) struct Answered<'a> {
 pub(crate) struct Judged {
     /// The outcome, before a webhook's `on_failure` applies.
     pub(crate) outcome: Outcome,
+    /// Whether the client would take it for a final no, also if it is not stored as one.
+    pub(crate) is_refusal: bool,
     pub(crate) ending: Ending<Stored>,
     /// The redirect to store before the key is released.
     pub(crate) redirect: Option<Metadata>,
@@ -256,12 +258,12 @@ impl Route {
         let grpc = grpc::status_of(headers, frames, answered.is_grpc).filter(|_| self.webhook.is_none());
         let outcome = stated.unwrap_or_else(|| match self.webhook {
             Some(_) => webhook::outcome_of(status),
-            None => match outcome::infer(status, headers, grpc, has_begun) {
-                // The refusal may be of the repeat alone, or follow from the earlier attempt's effect.
-                Outcome::Rejected if answered.is_repeat => Outcome::InDoubt,
-                inferred => inferred,
-            },
+            None => outcome::infer(status, headers, grpc, has_begun),
         });
+        let is_refusal = outcome == Outcome::Rejected;
+        // The refusal may be of the repeat alone, or follow from the earlier attempt's effect.
+        let outcome =
+            if is_refusal && answered.is_repeat && stated.is_none() { Outcome::InDoubt } else { outcome };
 
         // A stated release asks for the service to be called again, for example after a redirect to a login page.
         let is_redirect = stated.is_none() && outcome == Outcome::Release && status.is_redirection();
@@ -292,7 +294,7 @@ impl Route {
             Outcome::InDoubt if status.is_success() => Ending::Unknown(why() + remedy),
             Outcome::InDoubt => self.failure(why() + if self.retries_failures() { "" } else { remedy }),
         };
-        Judged { outcome, ending, redirect }
+        Judged { outcome, is_refusal, ending, redirect }
     }
 
     fn stored(&self, answered: &Answered<'_>, has_grpc_status: bool) -> Stored {

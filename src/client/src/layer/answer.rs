@@ -8,6 +8,7 @@ use super::stream::Stream;
 use crate::env::Instant;
 use crate::execute::{Ending, Execution, Stored};
 use crate::http_rules::problem::Document;
+use crate::http_rules::request_flows::Told;
 use crate::http_rules::route::{Answered, Judged};
 use crate::http_rules::{Outcome, Problem, Route, is_event_stream, outcome};
 use bytes::Bytes;
@@ -29,6 +30,7 @@ pub(super) struct Call<'a> {
 pub(super) struct Read {
     pub(super) answer: Response<Body>,
     pub(super) ending: Ending<Stored>,
+    pub(super) told: Told,
     /// The redirect to store before the key is released.
     pub(super) redirect: Option<Metadata>,
     /// The rest of a response whose `ending` holds only if it ends well.
@@ -39,12 +41,13 @@ pub(super) struct Read {
 pub(super) async fn read(answer: Response<Body>, settings: &Settings, share: Share, call: Call<'_>) -> Read {
     let (mut parts, body) = answer.into_parts();
     let stated = outcome::take_stated(&mut parts.headers);
+    let has_begun = || call.execution.has_begun() || call.inner_claims.are_any();
     let judge = |whole: Option<(&Bytes, Option<&_>)>| {
         settings.route.judge(&Answered {
             status: parts.status,
             headers: &parts.headers,
             stated,
-            has_begun: call.execution.has_begun() || call.inner_claims.are_any(),
+            has_begun: has_begun(),
             is_repeat: outcome::is_repeat(call.execution.granted(), settings.only_flows),
             whole,
             is_grpc: call.is_grpc,
@@ -57,7 +60,7 @@ pub(super) async fn read(answer: Response<Body>, settings: &Settings, share: Sha
         false => read_answer(body, call.until).await,
     };
     let is_long = matches!(read, Ok(AnswerBody::Long(..)));
-    let (Judged { ending, redirect, .. }, mut body) = match read {
+    let (judged, mut body) = match read {
         Ok(AnswerBody::Whole(bytes, trailers)) => {
             let bytes = share.bind(bytes);
             (judge(Some((&bytes, trailers.as_ref()))), Body::whole(bytes, trailers))
@@ -68,6 +71,9 @@ pub(super) async fn read(answer: Response<Body>, settings: &Settings, share: Sha
             return broken_off(judge(None).outcome, &settings.route);
         }
     };
+
+    let told = Told::of(&judged, has_begun());
+    let Judged { ending, redirect, .. } = judged;
 
     // A success is recorded only when the work is over.
     let is_completion = !matches!(ending, Ending::TryAgain(_) | Ending::Unknown(_));
@@ -81,7 +87,7 @@ pub(super) async fn read(answer: Response<Body>, settings: &Settings, share: Sha
     if is_completion {
         parts.extensions.remove::<Document>();
     }
-    Read { answer: Response::from_parts(parts, body), ending, redirect, stream }
+    Read { answer: Response::from_parts(parts, body), ending, told, redirect, stream }
 }
 
 /// Part of the response is missing, so there is nothing to replay. Only if the service did nothing may the request run
@@ -94,5 +100,5 @@ fn broken_off(outcome: Outcome, route: &Route) -> Read {
         Outcome::Release => (problem, Ending::TryAgain(why.to_owned())),
         _ => (problem.indefinite(), route.failure(why)),
     };
-    Read { answer: problem.into_response(), ending, redirect: None, stream: None }
+    Read { answer: problem.into_response(), ending, told: Told::TryAgain, redirect: None, stream: None }
 }

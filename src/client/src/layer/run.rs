@@ -10,8 +10,9 @@ use super::stream::{Stream, StreamEnd};
 use crate::client::Client;
 use crate::env;
 use crate::execute::{Ending, Execution, Stored};
-use crate::flow::request::{RequestFlows, RequestKey, Unended};
+use crate::flow::request::{RequestFlows, RequestKey};
 use crate::http_rules::redirect::Redirect;
+use crate::http_rules::request_flows::{CalledFlows, Overruled, REFUSED_AFTER_FLOW, Told};
 use crate::http_rules::{Problem, grpc};
 use hapax_core::caller_hash;
 use http::{HeaderValue, Request, Response, StatusCode};
@@ -67,34 +68,31 @@ where
     // The default in case the service panics.
     report.handled(Handled::by_ending(&settings.route.failure("")));
     let (address, is_shadow) = (execution.address().clone(), execution.is_shadow());
-    request.extensions_mut().insert(execution.clone());
+    request.extensions_mut().insert(execution.clone().without_checkpoints(settings.only_flows));
+    let earlier_flows = CalledFlows::of(execution.last_checkpoint().filter(|_| settings.only_flows));
     let env = settings.client.env();
     let (begun, is_grpc) = (env.now(), grpc::expects_status(request.headers()));
     let inner_claims = &InnerClaims::default();
     let answering = async {
         let answer = match key_for_flows {
             None => inner(request).await?,
-            Some(key) => match RequestFlows::of(key, async { inner(request).await }).await {
+            Some(key) => match RequestFlows::of(key, &execution, async { inner(request).await }).await {
                 (answer, None) => answer?,
-                (_, Some(unended)) => return Ok(of_unended_flow(unended)),
+                (_, Some(unended)) => return Ok(instead(unended)),
             },
         };
         // The claim must be completed while the client still waits. If the client has given up, only the record waits.
         let in_time = env::after(begun, settings.answer_within / 10 * 9);
         let until = if env.now() < in_time { in_time } else { env::after(begun, settings.give_up) };
-        Ok(answer::read(
-            answer,
-            settings,
-            share,
-            Call { execution: &execution, inner_claims, until, is_grpc },
-        )
-        .await)
+        let call = Call { execution: &execution, inner_claims, until, is_grpc };
+        let read = answer::read(answer, settings, share, call).await;
+        Ok(earlier_flows.overrule(&client, read.told).await.map_or(read, instead))
     };
     let answered = env::by(env::after(begun, settings.give_up), inner_claims.watch(answering)).await;
     report.served(env.now().saturating_duration_since(begun));
 
     let (answer, mut ending, stream) = match answered {
-        Some(Ok(Read { mut answer, ending, redirect: metadata, stream })) => {
+        Some(Ok(Read { mut answer, ending, redirect: metadata, stream, .. })) => {
             if let Some(metadata) = metadata.filter(|_| !is_shadow) {
                 redirect.store(&client, metadata).await;
             }
@@ -161,30 +159,13 @@ async fn after_stream(stream: Stream, ending: Ending<Stored>, settings: &Setting
     }
 }
 
-/// What the client gets while a flow of its request has not ended. The cause is for the service, not for its clients.
-fn of_unended_flow(unended: Unended) -> Read {
-    let pending = |reply, ms| {
-        Problem::new(StatusCode::CONFLICT, reply, "the request has begun, and has not ended yet")
-            .retry_after_ms(ms)
-    };
-    let problem = match unended {
-        Unended::InFlight(after) => {
-            pending("in_flight", u64::try_from(after.as_millis()).unwrap_or(u64::MAX))
-        }
-        // An operator takes longer than a worker.
-        Unended::InDoubt => pending("in_doubt", 60_000),
-        Unended::Mismatch => Problem::new(
-            StatusCode::UNPROCESSABLE_ENTITY,
-            "mismatch",
-            "this key was used with another request",
-        ),
-        Unended::Unavailable => {
-            Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", "the key could not be claimed")
-                .retry_after_ms(0)
-        }
-    };
-    let ending = Ending::TryAgain("a flow of the request has not ended".to_owned());
-    Read { answer: problem.into_response(), ending, redirect: None, stream: None }
+/// Answers in the place of the service.
+fn instead(overruled: Overruled) -> Read {
+    if overruled == Overruled::Ran {
+        tracing::warn!("{REFUSED_AFTER_FLOW}");
+    }
+    let (answer, ending) = (overruled.problem().into_response(), Ending::TryAgain(overruled.reason()));
+    Read { answer, ending, told: Told::TryAgain, redirect: None, stream: None }
 }
 
 fn not_marked() -> Problem {

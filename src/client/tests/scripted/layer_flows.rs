@@ -130,25 +130,71 @@ async fn fails_once(mut run: Run, _: String) -> Result<(), Failure> {
     if run.attempt() == 1 { Err("the ledger is away".into()) } else { Ok(()) }
 }
 
-#[tokio::test]
-async fn a_retry_that_is_refused_before_its_unfinished_flow_is_not_stored() {
+/// The statuses of three requests, the second of which the handler answers without calling its flow.
+async fn with_early_answer(early: StatusCode, bodies: [&str; 3], finishes_between: bool) -> Vec<u16> {
     let client = Cluster::new().client().await;
     let flow = client.flow("acme", "pay", fails_once).unwrap();
-    let calls = Arc::new(AtomicU32::new(0));
+    let (of_handler, calls) = (flow.clone(), Arc::new(AtomicU32::new(0)));
     // A check without an effect, such as of the balance that the flow has just lowered.
     let handler = post(move |order: String| async move {
-        if calls.fetch_add(1, SeqCst) == 1 {
-            return StatusCode::PAYMENT_REQUIRED;
+        if calls.fetch_add(1, SeqCst) == 1 && early != StatusCode::BAD_REQUEST || order.is_empty() {
+            return early;
         }
-        flow.execute_in_request(&order).await.map_or(StatusCode::BAD_GATEWAY, |()| StatusCode::CREATED)
+        of_handler.execute("order-1", &order).await.map_or(StatusCode::BAD_GATEWAY, |()| StatusCode::CREATED)
     });
 
     let layer = layer(&client).only_flows();
     let mut statuses = Vec::new();
-    for _ in 0..3 {
-        statuses.push(status(&handler, &layer, "tea").await);
+    for body in bodies {
+        statuses.push(status(&handler, &layer, body).await);
+        if finishes_between {
+            flow.execute("order-1", &body.to_owned()).await.unwrap();
+        }
     }
-    assert_eq!(statuses, [409, 402, 201]);
+    statuses
+}
+
+#[tokio::test]
+async fn a_retry_that_does_not_reach_its_unfinished_flow_gets_409() {
+    for early in [StatusCode::PAYMENT_REQUIRED, StatusCode::OK, StatusCode::INTERNAL_SERVER_ERROR] {
+        assert_eq!(with_early_answer(early, ["tea"; 3], false).await, [409, 409, 201], "{early}");
+    }
+}
+
+#[tokio::test]
+async fn a_retry_is_not_refused_once_its_flow_has_succeeded() {
+    assert_eq!(with_early_answer(StatusCode::PAYMENT_REQUIRED, ["tea"; 3], true).await, [409, 410, 201]);
+    assert_eq!(with_early_answer(StatusCode::OK, ["tea"; 3], true).await, [409, 200, 200]);
+}
+
+#[tokio::test]
+async fn another_request_does_not_take_the_key_of_an_unfinished_flow() {
+    assert_eq!(with_early_answer(StatusCode::BAD_REQUEST, ["tea", "", "tea"], false).await, [409, 422, 201]);
+}
+
+#[tokio::test]
+async fn a_flow_that_failed_before_its_first_step_overrules_nothing() {
+    let client = Cluster::new().client().await;
+    let flow = client.flow("acme", "pay", async |_, _: u32| Err::<(), _>("no database".into())).unwrap();
+    let calls = Arc::new(AtomicU32::new(0));
+    let handler = post(move || async move {
+        if calls.fetch_add(1, SeqCst) == 1 {
+            return StatusCode::PAYMENT_REQUIRED;
+        }
+        flow.execute_in_request(&1).await.map_or(StatusCode::BAD_GATEWAY, |()| StatusCode::CREATED)
+    });
+
+    let layer = layer(&client).only_flows();
+    assert_eq!([status(&handler, &layer, "").await, status(&handler, &layer, "").await], [502, 402]);
+}
+
+#[tokio::test]
+async fn the_checkpoint_of_such_a_route_is_not_the_handlers() {
+    let handler = post(|Extension(run): Extension<Execution>| async move {
+        run.checkpoint("half").await.unwrap_err().to_string()
+    });
+    let layer = layer(&Cluster::new().client().await).only_flows();
+    assert!(send(&handler, &layer, "").await.2.contains("use a step"));
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@
 
 use crate::bytes::Blob;
 use crate::command::Release;
-use crate::flow::{Flow, Form, Stop};
+use crate::flow::{Flow, Form, Stop, names_flows};
 use crate::formats::FormatRules;
 use crate::record::{Claimed, InDoubt, Open, OpenCause, Prior, Record, State};
 use crate::reply::Reply;
@@ -75,7 +75,9 @@ pub(super) fn release(release: &Release, record: &Record, input: &VerbInput<'_>)
 /// callers set it before they begin; a checkpoint beside it says that a part was done.
 fn is_vouched(record: &Record, claimed: &Claimed, rules: FormatRules) -> bool {
     let is_first = record.attempt == 1;
-    if rules.vouches_after_mark() {
+    if rules.has_flows() && names_flows(&claimed.checkpoint) {
+        false
+    } else if rules.vouches_after_mark() {
         let earlier = is_first || matches!(claimed.prior, Prior::Vouched | Prior::VouchedMarked);
         earlier && (!claimed.marked || claimed.checkpoint.is_empty())
     } else {

@@ -55,6 +55,13 @@ fn the_same_request_still_takes_over() {
 }
 
 #[test]
+fn a_request_that_has_called_a_flow_keeps_its_key() {
+    let flows = checkpoint(Token::from(1 << 56 | 1 << 12), 1, r#"{"hapax_flows":["acme pay 6b"]}"#);
+    let (mut world, _) = released(&[flows]);
+    assert_eq!(world.step(1060, &corrected(2)), mismatch());
+}
+
+#[test]
 fn after_many_attempts_that_were_all_released_it_may_still_be_corrected() {
     let (mut world, _) = released(&[]);
     for n in 2..6 {
