@@ -1,6 +1,7 @@
 //! Tables that fit a [`Sheet`].
 //!
 //! Contract: every cell is shown in full. After a cell that is too wide for its column, the row continues on the next line.
+//! So a name can be copied whole, where `comfy-table` would wrap it within its column.
 
 use super::sheet::{COLUMNS, GAP, Sheet, Span};
 

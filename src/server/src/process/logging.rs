@@ -3,6 +3,8 @@
 //! Contract: a slow or blocked reader of stderr never delays the node. Lines wait in a queue of at most `QUEUED_LINES_MAX`;
 //! when it is full, further lines are dropped and counted, and the count is logged when there is space again. Repeated
 //! messages do not hide others: see the module `log_rate_limit`. No line can control a terminal.
+//!
+//! `tracing-appender` does not fit: at an exit with a full queue it waits for no line, and complains on standard output.
 
 use super::log_rate_limit::RateLimit;
 use crate::config::{LogFormat, LogSection};

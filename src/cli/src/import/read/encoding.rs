@@ -2,6 +2,7 @@
 //!
 //! Contract: keys are bytes, so the encoding is decided on the whole file, and a file that fits none well is refused.
 //! Nothing is replaced: what cannot be decoded becomes a byte that is not UTF-8, which makes its row a bad one.
+//! `encoding_rs_io` would put U+FFFD there, and so make one key of two.
 
 use super::lines::Lines;
 use super::source::{BUFFER_BYTES, Source};

@@ -1,7 +1,7 @@
 //! Splits the rows of a table into fields: CSV with any separator, or another [`Style`].
 //!
 //! Contract: strict about quotes. A quote that is out of place in a row of several lines may have swallowed other rows,
-//! so it is an error of the file, not of the row.
+//! so it is an error of the file, not of the row. The reader of `csv` takes such a row, and cannot tell `""` from a null.
 
 use super::dialect::{Dialect, Style};
 use super::lines::{Lines, TOO_LONG, without_end};

@@ -2,6 +2,8 @@
 //!
 //! Contract: an unknown, repeated or missing member, or one of the wrong type, is refused by name. `null` counts as
 //! absent, except where any JSON value is allowed. Raw values are kept exactly as sent. Refusals never contain values.
+//!
+//! serde's derive does not fit: it refuses `30000.0`, takes an array for an object, and quotes the value in its errors.
 
 use hapax_core::{ErrorCode, Refusal};
 use serde::de::{Deserialize, Deserializer, IgnoredAny, MapAccess, Visitor};
