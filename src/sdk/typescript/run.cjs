@@ -42,6 +42,8 @@ class Run {
   db;
   /** That of the claim which was granted. @internal @type {string | undefined} */
   _nonce;
+  /** Whether the checkpoint is taken, since it names the flows of a request. @internal */
+  _refusesCheckpoints = false;
 
   /**
    * @internal @param {Calls} calls @param {Answer} claim @param {Answer} grant @param {number | Moment} sent
@@ -90,8 +92,14 @@ class Run {
    * @param {unknown} point
    */
   async checkpoint(point) {
+    if (this._refusesCheckpoints) throw new TypeError("a checkpoint is not for a route with only_flows: use a step");
     this.#hasBegun = true;
-    await this.#write({ checkpoint: Buffer.from(packCheckpoint(point)) }); // The API takes null for absent.
+    await this._storeCheckpoint(Buffer.from(packCheckpoint(point))); // The API takes null for absent.
+  }
+
+  /** @internal @param {Buffer} checkpoint @returns {Promise<void>} */
+  _storeCheckpoint(checkpoint) {
+    return this.#write({ checkpoint });
   }
 
   /** From here on the effect may have happened; for `execute` with `mark: false`. Throws LostLease. */

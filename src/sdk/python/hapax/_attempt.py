@@ -108,6 +108,9 @@ class Attempt:
         self._context_token = _context_probe.set(None)
         return True
 
+    def before_claim(self) -> None:
+        """Does what must precede each claim. It may block."""
+
     def repeat(self) -> Executed[Any] | None:
         """The result of the same call by this very caller, whose transaction is still open. It sees its own writes."""
         earlier = self._earlier

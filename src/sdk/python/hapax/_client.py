@@ -164,6 +164,7 @@ class Client:
 
     def _claim(self, attempt: Attempt, kind: type[Run]) -> Run | Answer:
         is_nested, options = attempt.is_nested, attempt.options
+        attempt.before_claim()
         try:
             return self._acquire(dict(attempt.claim), now() + (0 if is_nested else options.wait_ms / 1000), options.mark, kind)
         except InFlight as error:

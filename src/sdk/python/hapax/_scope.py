@@ -29,8 +29,10 @@ class Scope:
 class RequestScope(Scope):
     """One run of a protected request's handler."""
 
-    def __init__(self, on_claim: Callable[[], None], only_flows: bool) -> None:
+    def __init__(self, on_claim: Callable[[], None], name_flow: Callable[[str, str, object], None], only_flows: bool) -> None:
         super().__init__(on_claim)
+        #: Takes a flow's tenant, operation and key. It blocks, and the flow must not be claimed unless it returns.
+        self.name_flow = name_flow
         #: Whether the handler has no effect outside its flows.
         self.only_flows = only_flows
         #: The request's claim, if it has one.

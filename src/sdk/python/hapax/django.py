@@ -134,7 +134,7 @@ class _Call:
             return self._refuse_body(self._body)
         try:
             with self.exchange.scope.entered():
-                response = self._unless_unfinished(get_response(self._request))
+                response = self._unless_overruled(get_response(self._request))
             return self._take(response, buffer) if (buffer := self._begin(response)) else response
         except BaseException as error:
             self.exchange.fail(error)
@@ -146,8 +146,8 @@ class _Call:
         try:
             with self.exchange.scope.entered():
                 response = await get_response(self._request)
-            if self.exchange.scope.unfinished:
-                response = await sync_to_async(self._unless_unfinished)(response)
+            if self.exchange.may_refuse_for_flow:
+                response = await sync_to_async(self._unless_overruled)(response)
             if not (buffer := self._begin(response)):
                 return response
             if is_filled := response.streaming and response.is_async:
@@ -157,8 +157,12 @@ class _Call:
             await sync_to_async(self.exchange.fail)(error)
             raise
 
-    def _unless_unfinished(self, response: HttpResponseBase) -> HttpResponseBase:
-        return to_django(refusal) if (refusal := self.exchange.flow_refusal()) else response
+    def _unless_overruled(self, response: HttpResponseBase) -> HttpResponseBase:
+        if not (refusal := self.exchange.flow_refusal(response.status_code, response.items())):
+            return response
+        made = to_django(refusal)
+        made._resource_closers = response._resource_closers  # `close` would announce the end of the request.
+        return made
 
     def _to_response(self, value: Any) -> Response:
         is_for_api = isinstance(value, HttpResponse) and rest_framework.is_api(self._request)

@@ -122,6 +122,9 @@ def _run(exchange: Exchange, view: _Dispatch) -> wrappers.Response:
         if not exchange.scope.unfinished or not exchange.is_open:
             raised, value = _raised(error), current_app.handle_user_exception(error)  # Raises it again if it has no handler.
     response = _to_flask(refusal) if (refusal := exchange.flow_refusal()) else current_app.make_response(value)
+    if not refusal and (refusal := exchange.flow_refusal(response.status_code, response.headers)):
+        response.close()
+        response = _to_flask(refusal)
     response.headers.extend(exchange.added_headers)
     if not exchange.is_open:
         return response

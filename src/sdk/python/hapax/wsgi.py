@@ -65,7 +65,7 @@ class _Call:
         self._head: tuple[str, Headers] = ("", [])
         self._buffer: Buffer | None = None
         self._raised: Raised | None = None
-        self._has_body = False
+        self._has_body = self._is_replaced = False
         self._unclosed: Iterable[bytes] = ()
         #: The server's `write`, once the response has gone to it.
         self._write: Callable[[bytes], object] | None = None
@@ -90,7 +90,10 @@ class _Call:
                 raise
         if self._write or not (refusal := self._exchange.flow_refusal()):
             return body
+        return self._replace(body, refusal)
 
+    def _replace(self, body: Iterable[bytes], refusal: Response) -> Iterable[bytes]:
+        self._unclosed, self._is_replaced = (), True
         close(body)
         self._has_body = False
         self._start_for_handler(*refusal._wsgi_head())
@@ -105,6 +108,8 @@ class _Call:
             self._add(chunk or b"", is_last=chunk is None)
 
         buffer = self._started()
+        if not self._write and not self._is_replaced and (refusal := self._exchange.flow_refusal(buffer.status, self._head[1])):
+            return self._body_of(self._replace(iterable, refusal))
         if not buffer.is_whole or self._write:
             self._pass_head()
             return follow(self._exchange, buffer.fill(chunks))

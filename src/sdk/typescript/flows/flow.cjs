@@ -113,6 +113,8 @@ class Flow {
     const checked = checkOptions({ ...optionsFor(this.#options, undefined, args), ...members, flow: true });
     const claiming = client._claimOf(this.operation, key, request, checked);
     const [claim, stored] = await Promise.all([claiming, storeArguments(args, this.#resume, caller)]);
+    // A request's checkpoint names a flow before its claim.
+    await scope?.calledFlows.add(claim, client._tenant);
 
     /** @param {FlowRun} run */
     const argumentsFor = async (run) => {

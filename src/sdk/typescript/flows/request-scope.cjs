@@ -2,6 +2,7 @@
 "use strict";
 const { AsyncLocalStorage } = require("../builtins.cjs").asyncHooks;
 const { HapaxError, InDoubt, InFlight, Mismatch, Unavailable, Unrecorded } = require("../errors.cjs");
+const { CalledFlows } = require("./called-flows.cjs");
 
 /** @type {AsyncLocalStorage<RequestScope>} */
 const scopes = new AsyncLocalStorage();
@@ -16,6 +17,8 @@ class RequestScope {
   /** @param {import("../run.cjs").Run} run */
   constructor(run) {
     this.#run = run;
+    this.calledFlows = new CalledFlows(run);
+    run._refusesCheckpoints = true;
   }
 
   /** Follows `handle` across `await` and timers. @template T @param {() => T} handle @returns {T} */

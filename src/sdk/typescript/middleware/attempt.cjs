@@ -12,7 +12,7 @@ const { watchClaims } = require("../inner-claims.cjs");
 const { awaitWork, callWork, isOfOneStep } = require("../joined.cjs");
 const { nameOf, warn } = require("../log.cjs");
 const { OFFERED_MS } = require("../run.cjs");
-const { ofFlow } = require("./refusals.cjs");
+const { ofFlow, unavailable } = require("./refusals.cjs");
 const { BUFFER_TIMEOUT_MS, fromWire, hasOutcome, toWire } = require("./responses.cjs");
 const { RunningHandlers } = require("./running-handlers.cjs");
 
@@ -45,6 +45,7 @@ class Attempt {
   #handlers = new RunningHandlers();
   /** @type {string | undefined} */ #spoiledBy;
   #hasBegun = false;
+  #hasClaimed = false;
   #hasCrashed = false;
   /** The sender of a webhook has a 2xx, and will not deliver the event again. */
   #isAcknowledged = false;
@@ -81,7 +82,7 @@ class Attempt {
 
   /** Calls a handler, and notes the claims that it makes. @template T @param {() => T} handle @returns {T} */
   call(handle) {
-    return watchClaims(() => void (this.#hasBegun = true), () => this.inScope(() => callWork(handle)));
+    return watchClaims(() => void (this.#hasBegun = this.#hasClaimed = true), () => this.inScope(() => callWork(handle)));
   }
 
   /** Lets the flows of a handler find its request, also that of a shadow. @template T @param {() => T} handle @returns {T} */
@@ -89,17 +90,44 @@ class Attempt {
     return this.scope ? this.scope.enter(handle) : handle();
   }
 
-  /** Whether a flow of the request has not ended. The client then gets `refuseForFlow`, whatever the handler answers. */
-  get hasUnfinishedFlow() {
-    return this.scope?.unfinished !== undefined;
+  /** False if `refuseForFlow` is sure to return nothing. @returns {boolean} */
+  get mayRefuseForFlow() {
+    return this.scope !== undefined && (this.scope.unfinished !== undefined || this.scope.calledFlows.hasEarlier);
   }
 
-  /** Frees the key for a retry, and returns what to send. @returns {Promise<Message>} */
-  async refuseForFlow() {
+  /**
+   * If a flow of the request does not let a response stand, frees the key for a retry, and returns what to send.
+   * @param {Message} [head] Without it, only the flows of this attempt count. @returns {Promise<Message | undefined>}
+   */
+  async refuseForFlow(head) {
     const unfinished = this.scope?.unfinished;
-    warn(`${nameOf(this.#members)} is refused for its flow`, unfinished);
-    await this.release("a flow of the request has not ended");
-    return this.format(ofFlow(unfinished?.answer ?? {}));
+    if (unfinished) warn(`${nameOf(this.#members)} is refused for its flow`, unfinished);
+    const refusal = unfinished ? ofFlow(unfinished.answer) : head && (await this.#overrule(head));
+    if (!refusal) return undefined;
+    await this.release(unfinished ? "a flow of the request has not ended" : "a flow of an earlier attempt overrules the response");
+    return this.format(refusal);
+  }
+
+  /**
+   * What a node sends in the place of a response, for the flows of earlier attempts. The end of the claim cannot decide that: some
+   * responses leave before it, and others are never recorded. A node records nothing for the token 0.
+   * @param {Message} head @returns {Promise<Message | undefined>}
+   */
+  async #overrule({ status, headers }) {
+    if (!this.scope?.calledFlows.hasEarlier) return undefined;
+    const http = { ...toWire({ status, headers }), begun: this.#begunOnWire };
+    try {
+      const answer = await this.#calls._callHttp("end", { ...this.#members, token: "0", http, timeout_ms: CALL_TIMEOUT_MS });
+      return answer.http && fromWire(answer.http);
+    } catch (error) {
+      warn(`${nameOf(this.#members)} is refused, since its flows cannot be looked up`, error);
+      return unavailable();
+    }
+  }
+
+  /** With `only_flows`, no work is outside a claim, whatever the response suggests. @returns {true | undefined} */
+  get #begunOnWire() {
+    return (this.scope ? this.#hasClaimed : this.#hasBegun) || this.run._hasBegun || undefined;
   }
 
   /** As `call`, for a handler that returns its response. @template T @param {() => Promise<T>} handle @returns {Promise<T>} */
@@ -231,8 +259,7 @@ class Attempt {
 
   /** @param {Message} message @param {boolean} raised @returns {Promise<Message | undefined>} */
   async #end(message, raised) {
-    const begun = this.#hasBegun || this.run._hasBegun;
-    const http = { ...toWire(message), raised, begun: begun || undefined };
+    const http = { ...toWire(message), raised, begun: this.#begunOnWire };
     const members = { ...this.#members, http };
     try {
       const replacement = await this.#record(members, CALL_TIMEOUT_MS);
@@ -249,7 +276,10 @@ class Attempt {
   /** Throws only Unavailable. @param {Answer} members @param {number} timeout_ms @returns {Promise<Message | undefined>} */
   async #record(members, timeout_ms) {
     try {
-      const { outcome, http } = await this.#calls._callHttp("end", { ...members, timeout_ms });
+      const ending = this.#calls._callHttp("end", { ...members, timeout_ms });
+      // A flow does not wait for an end that is offered for an hour.
+      if (this.scope && timeout_ms < OFFERED_MS) this.scope.calledFlows.isStored = ending.then((it) => it.reply === "completed", () => false);
+      const { outcome, http } = await ending;
       if (outcome === "in_doubt") warn(`${nameOf(members)} has no known outcome`, `the status is ${members.http.status}`);
       return http ? fromWire(http) : undefined;
     } catch (/** @type {any} */ error) {

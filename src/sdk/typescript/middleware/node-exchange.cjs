@@ -171,8 +171,9 @@ class NodeExchange {
     const message = await held.message;
     if (encodings !== undefined) headers["accept-encoding"] = encodings;
     if (!message) return held.flush(await attempt.crash("the response broke off"));
-    if (attempt.hasUnfinishedFlow) return held.flush(await attempt.refuseForFlow());
     const end = this.#judge(attempt, held, message);
+    const refusal = attempt.mayRefuseForFlow && (await attempt.refuseForFlow(message));
+    if (refusal) return held.flush(refusal);
 
     // A success is recorded only when the work is over. The response does not wait for that.
     if (held.isEnded && attempt.waitsAfter(message.status)) await new Promise((resolve) => setImmediate(resolve));

@@ -74,13 +74,15 @@ async function runHandler(attempt, handle, defer) {
   try {
     ({ response, failure, routing } = await attempt.callAndWait(handle));
   } catch (error) {
-    if (attempt.hasUnfinishedFlow) return toResponse(await attempt.refuseForFlow());
+    const refusal = attempt.mayRefuseForFlow && (await attempt.refuseForFlow(headOfThrown(error)));
+    if (refusal) return toResponse(refusal);
     await attempt.fail(error);
     throw error;
   }
-  if (attempt.hasUnfinishedFlow) {
+  const refusal = attempt.mayRefuseForFlow && (await attempt.refuseForFlow(headOf(response)));
+  if (refusal) {
     discard(response?.body);
-    return toResponse(await attempt.refuseForFlow(), corsOf(response?.headers ?? []));
+    return toResponse(refusal, corsOf(response?.headers ?? []));
   }
   try {
     demand(isResponse(response) && response.status >= 200, "what the handler returns", "a Response with a final status");
@@ -109,6 +111,17 @@ async function runHandler(attempt, handle, defer) {
 
   const headers = new Headers(message.headers.filter(([name]) => name !== OUTCOME_HEADER));
   return new Response(content, { status: message.status, statusText: response.statusText, headers });
+}
+
+/** @param {unknown} response @returns {Message | undefined} */
+function headOf(response) {
+  return isResponse(response) && response.status >= 200 ? { status: response.status, headers: [...response.headers] } : undefined;
+}
+
+/** A framework may respond with a Response that is thrown, or with the status of an error. @param {any} error @returns {Message | undefined} */
+function headOfThrown(error) {
+  const status = error?.status ?? error?.statusCode;
+  return headOf(error) ?? (Number.isInteger(status) && status >= 200 && status < 500 ? { status, headers: [] } : undefined);
 }
 
 /** @param {Iterable<[string, string]>} headers @returns {Headers} */

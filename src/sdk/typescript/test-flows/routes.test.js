@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { Post } from "@nestjs/common";
+import { HttpException, Post } from "@nestjs/common";
 import express from "express";
 import express4 from "express4";
 import Fastify from "fastify";
@@ -19,11 +19,15 @@ import { HOUR_MS, Provider, client, failsOnce, never, setPolicies, until } from 
 
 setPolicies('policies.rules = [{ tenant = "observed", mode = "observe" }]');
 
+/** Work gives a body and a status, or the body of a 201. */
+const bodyOf = (answer) => answer?.body ?? answer;
+const statusOf = (answer) => answer?.status ?? 201;
+
 const fetchFrom = (server) => (request) => fetch(`http://127.0.0.1:${server.address().port}/pay`, request);
 
 const withExpress = (make) => async (t, options, work) => {
   const app = make().set("env", "test");
-  app.post("/pay", forExpress.idempotency(options), (req, res, next) => work(runOf(req)).then((body) => res.status(201).send(body), next));
+  app.post("/pay", forExpress.idempotency(options), (req, res, next) => work(runOf(req)).then((it) => res.status(statusOf(it)).send(bodyOf(it)), next));
   const server = app.listen(0, "127.0.0.1");
   t.after(() => server.close().closeAllConnections());
   await once(server, "listening");
@@ -31,14 +35,19 @@ const withExpress = (make) => async (t, options, work) => {
 };
 
 const withNest = (platform) => async (t, options, work) => {
-  const app = await createApp(platform, [[[Post("pay")], (request) => work(runOf(request))]], { forceCloseConnections: true, rawBody: true });
+  async function handle(request) {
+    const answer = await work(runOf(request));
+    if (statusOf(answer) !== 201) throw new HttpException(bodyOf(answer), statusOf(answer));
+    return bodyOf(answer);
+  }
+  const app = await createApp(platform, [[[Post("pay")], handle]], { forceCloseConnections: true, rawBody: true });
   useIdempotency(app, options);
   await app.listen(0, "127.0.0.1");
   t.after(() => app.close());
   return fetchFrom(app.getHttpServer());
 };
 
-/** Each serves `work`, which gives the body of a 201, and returns a function that sends a request. */
+/** Each serves `work`, and returns a function that sends a request. */
 const FRAMEWORKS = {
   express: withExpress(express),
   express4: withExpress(express4),
@@ -47,18 +56,18 @@ const FRAMEWORKS = {
   async fastify(t, options, work) {
     const app = Fastify({ forceCloseConnections: true });
     await app.register(forFastify.idempotency, options);
-    app.post("/pay", async (request, reply) => reply.code(201).send(await work(runOf(request))));
+    app.post("/pay", (request, reply) => work(runOf(request)).then((it) => reply.code(statusOf(it)).send(bodyOf(it))));
     await app.listen({ port: 0, host: "127.0.0.1" });
     t.after(() => app.close());
     return fetchFrom(app.server);
   },
   hono(_t, options, work) {
     const app = new Hono().onError((_error, c) => c.text("failed", 500));
-    app.post("/pay", forHono.idempotency(options), async (c) => c.text(await work(runOf(c)), 201));
+    app.post("/pay", forHono.idempotency(options), (c) => work(runOf(c)).then((it) => c.text(bodyOf(it), statusOf(it))));
     return (request) => app.request("/pay", request);
   },
   fetch(_t, options, work) {
-    const handle = withIdempotency(options, async (request) => new Response(await work(runOf(request)), { status: 201 }));
+    const handle = withIdempotency(options, (request) => work(runOf(request)).then((it) => new Response(bodyOf(it), { status: statusOf(it) })));
     return (request) => handle(new Request("http://localhost/pay", request)).catch(() => new Response("failed", { status: 500 }));
   },
 };
@@ -72,7 +81,37 @@ async function serve(t, name, options, work) {
   };
 }
 
+/** A flow that fails once after its charge, and work that answers its second call with `early` instead of calling the flow. */
+function shop(early) {
+  const fail = failsOnce();
+  const pay = flow("pay", { key: () => "order-é", request: () => 1 }, async (run) => [await run.step("psp", () => "paid"), fail()][0]);
+  let calls = 0;
+  return { pay, work: async () => ((calls += 1) === 2 ? early() : pay()) };
+}
+
+async function statusesOf(post, amounts) {
+  const statuses = [];
+  for (const amount of amounts) statuses.push((await post(amount)).status);
+  return statuses;
+}
+
 for (const name of Object.keys(FRAMEWORKS)) {
+  for (const [status, body] of [[402, "early"], [200, "early"], [200, "x".repeat(300 << 10)]]) {
+    test(`${name}: a retry that does not reach its unfinished flow gets 409 for a ${status} of ${body.length} bytes`, async (t) => {
+      const post = await serve(t, name, { only_flows: true }, shop(() => ({ status, body })).work);
+      const [first, second, third] = [await post(), await post(), await post()];
+      assert.deepEqual([first.status, second.status, second.retryAfter, third.status], [409, 409, "1", 201]);
+    });
+  }
+
+  test(`${name}: a retry is not refused once its flow has succeeded`, async (t) => {
+    const { pay, work } = shop(() => ({ status: 402, body: "early" }));
+    const post = await serve(t, name, { only_flows: true }, work);
+    assert.equal((await post()).status, 409);
+    await pay();
+    assert.deepEqual(await statusesOf(post, [1, 1]), [410, 201]);
+  });
+
   for (const catches of [true, false]) {
     test(`${name}: a client gets 409 until the flow has ended, if the handler ${catches ? "catches" : "throws"}`, async (t) => {
       const [effects, fail] = [[], failsOnce()];
@@ -168,4 +207,86 @@ test("a flow whose end is not recorded leaves its handler no last word", async (
   });
   const post = await serve(t, "fetch", { only_flows: true }, () => pay().catch((error) => error.name));
   assert.equal((await post()).status, 409);
+});
+
+test("a retry's early success stands once its flow has succeeded", async (t) => {
+  const { pay, work } = shop(() => ({ status: 200, body: "early" }));
+  const post = await serve(t, "fetch", { only_flows: true }, work);
+  assert.equal((await post()).status, 409);
+  await pay();
+  assert.deepEqual(await statusesOf(post, [1, 1]), [200, 200]);
+});
+
+for (const name of ["express", "fastify", "fetch"]) {
+  test(`${name}: a refusal that is thrown is overruled too`, async (t) => {
+    const { pay, work } = shop(() => Promise.reject(Object.assign(new RangeError("no funds"), { status: 402 })));
+    const post = await serve(t, name, { only_flows: true, retryable: RangeError }, work);
+    assert.equal((await post()).status, 409);
+    await pay();
+    assert.deepEqual(await statusesOf(post, [1, 1]), [410, 201]);
+  });
+}
+
+test("a response is overruled although its handler works on", async (t) => {
+  const [app, done, { work }] = [express().set("env", "test"), Promise.withResolvers(), shop(() => "early")];
+  app.post("/pay", forExpress.idempotency({ caller: "one", only_flows: true }), async (_req, res) => {
+    res.send(await work());
+    await done.promise;
+  });
+  const server = app.listen(0, "127.0.0.1");
+  t.after(() => (done.resolve(), server.close().closeAllConnections()));
+  await once(server, "listening");
+  const post = () => fetchFrom(server)({ method: "POST", headers: { "idempotency-key": "k" } });
+  assert.deepEqual(await statusesOf(post, [1, 1]), [409, 409]);
+});
+
+test("another request does not take the key of an unfinished flow", async (t) => {
+  const post = await serve(t, "fetch", { only_flows: true }, shop(() => ({ status: 400, body: "invalid" })).work);
+  assert.deepEqual(await statusesOf(post, [1, -1, 1, 1]), [409, 422, 409, 201]);
+});
+
+test("a flow that failed before its first step overrules nothing", async (t) => {
+  const pay = flow("pay", {}, failsOnce());
+  const post = await serve(t, "fetch", { only_flows: true }, async (run) => (run.attempt === 1 ? pay() : { status: 402, body: "early" }));
+  assert.deepEqual(await statusesOf(post, [1, 1]), [500, 402]);
+});
+
+test("the checkpoint of such a route is not the handler's", async (t) => {
+  const post = await serve(t, "fetch", { only_flows: true }, (run) => run.checkpoint("half").catch(String));
+  assert.match((await post()).body, /use a step/);
+});
+
+test("a flow is not claimed once its request has lost the lease", async (t) => {
+  const pay = flow("pay", {}, () => "paid");
+  const work = ({ tenant, token }) => client.call("release", "http", "k", { tenant, token, reason: "frozen" }).then(() => pay());
+  assert.equal((await (await serve(t, "fetch", { only_flows: true }, work))()).status, 503);
+  assert.deepEqual(await Array.fromAsync(client.records({ operation: "pay" })), []);
+});
+
+test("a retry gets 503 if no node judges its response", async (t) => {
+  const outage = () => t.mock.method(client, "_callHttp", () => Promise.reject(new Unavailable({ reply: "unavailable" })), { times: 1 });
+  const post = await serve(t, "fetch", { only_flows: true, client }, shop(() => (outage(), { status: 402, body: "early" })).work);
+  assert.deepEqual(await statusesOf(post, [1, 1]), [409, 503]);
+});
+
+test("the checkpoint names concurrent flows once, and as many as fit", async (t) => {
+  const pay = flow("pay", { key: (number) => new Uint8Array(255).fill(number), tenant: "acme" }, (_run, number) => number);
+  const seen = [];
+  const post = await serve(t, "fetch", { only_flows: true }, async (run) => {
+    seen.push(run.lastCheckpoint);
+    if (run.attempt === 1) await Promise.all([1, 2, 3, 1].map((number) => pay(number)));
+    if (run.attempt === 2) for (let number = 4; number < 12; number += 1) await pay(number);
+    return { status: 500, body: "failed" };
+  });
+  await statusesOf(post, [1, 1, 1]);
+  const entries = Array.from({ length: 12 }, (_, number) => `acme pay ${Buffer.alloc(255, number).toString("hex")}`);
+  assert.deepEqual([seen[1].hapax_flows.toSorted(), seen[2].hapax_flows], [entries.slice(1, 4), entries.slice(5)]);
+});
+
+test("a flow may be called after the response is stored", async (t) => {
+  const [pay, answered] = [flow("pay", {}, () => "paid"), Promise.withResolvers()];
+  let paying;
+  const post = await serve(t, "fetch", { only_flows: true }, async () => ((paying = answered.promise.then(() => pay())), "accepted"));
+  answered.resolve(await post());
+  assert.equal(await paying, "paid");
 });

@@ -24,6 +24,8 @@ export class Run {
     db: any;
     /** That of the claim which was granted. @internal @type {string | undefined} */
     _nonce: string | undefined;
+    /** Whether the checkpoint is taken, since it names the flows of a request. @internal */
+    _refusesCheckpoints: boolean;
     /** @internal */
     _grant: import("./errors.cjs").Answer;
     /** The owner of the key. @type {string} */
@@ -53,6 +55,8 @@ export class Run {
      * @param {unknown} point
      */
     checkpoint(point: unknown): Promise<void>;
+    /** @internal @param {Buffer} checkpoint @returns {Promise<void>} */
+    _storeCheckpoint(checkpoint: Buffer): Promise<void>;
     /** From here on the effect may have happened; for `execute` with `mark: false`. Throws LostLease. */
     mark(): Promise<void>;
     /** Whether the work itself has asked for a mark or a checkpoint. @internal */

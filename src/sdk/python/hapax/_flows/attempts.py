@@ -1,5 +1,7 @@
 """The calls of `execute` that are flows, or one transaction."""
 
+import base64
+import contextlib
 import inspect
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -11,6 +13,7 @@ from .._hints import result_hint
 from .._lazy import Finish, Layer, discard, finish
 from .._result import NO_FORM
 from .._run import Executed, Run
+from .._scope import RequestScope
 from .._text import message
 from ..errors import Answer, HapaxError, InDoubt, InFlight, Mismatch, NothingHappened, Reject, Rejected, TryAgain, Unrecorded
 from . import crash_points
@@ -28,6 +31,8 @@ class FlowCall:
     #: In their stored form; None for a worker's attempt.
     arguments: Answer | None
     is_stopping: Callable[[], bool] = bool
+    #: The request in whose handler it is called.
+    request: RequestScope | None = None
 
 
 def attempt_of(tenant: str, operation: str, key: object, request: object, given: dict[str, Any], work: Callable[..., Any],
@@ -53,6 +58,14 @@ class FlowAttempt(Attempt):
             del self.claim["request"]
         if "resumes" not in self.claim:
             self.claim["flow"] = True
+
+    def before_claim(self) -> None:
+        if (request := self._flow.request) and request.only_flows:
+            tenant, operation, key = self._address
+            if isinstance(self.claim["key"], str) and self.claim.get("key_encoding") == "base64":
+                with contextlib.suppress(ValueError):  # The node refuses it.
+                    key = base64.b64decode(self.claim["key"])
+            request.name_flow(tenant, operation, key)
 
     def run(self, run: Run, drive: Driver) -> Executed[Any]:
         journal = run._journal = Journal(run, self._flow.function, self._finish, is_async=self._finish is not finish)

@@ -70,11 +70,12 @@ class Flow(Decorated):
             held = _claim_of(request, self.operation)
         call = super()._prepare(args, kwargs)
         stored = self._arguments.store(args, kwargs)
+        flow_call = FlowCall(self._function, stored, request=request)
         if self._has_key:
-            return Call(call.subject, self._work((args, kwargs), None), {**call.options, "_flow": FlowCall(self._function, stored)})
+            return Call(call.subject, self._work((args, kwargs), None), {**call.options, "_flow": flow_call})
 
         stored["caller"] = held.caller
-        of_request = {"tenant": held.tenant, "fingerprint": held._grant["fingerprint"], "_flow": FlowCall(self._function, stored)}
+        of_request = {"tenant": held.tenant, "fingerprint": held._grant["fingerprint"], "_flow": flow_call}
         first_sent = {"first_sent": sent} if (sent := held._claim.get("first_sent")) else {}
         options = first_sent | call.options | of_request
         return Call((self.operation, held.key, b""), self._work((args, kwargs), held.caller), options)

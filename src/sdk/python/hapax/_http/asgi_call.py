@@ -85,26 +85,28 @@ class Call:
             await self._outlet.finish()
 
     async def _call_handler(self) -> None:
-        """If a flow has not ended, its refusal takes the place of the handler's response or exception."""
+        """The refusal for a flow takes the place of the handler's response or exception."""
         is_replaced = False
 
-        async def replace() -> bool:
+        async def replace(start: Message) -> bool:
             nonlocal is_replaced
-            if self._exchange.scope.unfinished and not is_replaced and self._buffer is None:
-                refusal = await apart(self._exchange.flow_refusal)
+            if self._exchange.may_refuse_for_flow and not is_replaced and self._buffer is None:
+                refusal = await apart(self._exchange.flow_refusal, start.get("status"), _decoded(start.get("headers", ())))
                 is_replaced = refusal is not None
                 for message in messages_of(refusal) if refusal else ():
                     await self._send_for_handler(message)
             return is_replaced
 
         async def send(message: Message) -> None:
-            if not await replace():
+            if message["type"] == START:  # Its headers may be an iterator.
+                message = {**message, "headers": list(message.get("headers", ()))}
+            if not await replace(message):
                 await self._send_for_handler(message)
 
         try:
             await self._app(self._scope, self._receive_for_handler, send)
         except Exception:
-            if not await replace():
+            if not await replace({}):
                 raise
 
     async def _admit(self) -> Response | None:

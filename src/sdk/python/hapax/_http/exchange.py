@@ -4,7 +4,7 @@ import base64
 import json
 import logging
 import uuid
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import Any, Final
 
@@ -88,13 +88,25 @@ class Exchange(Holder):
         is_replay = response is not None and any(name.lower() == "idempotent-replayed" for name, _ in response.headers)
         return response if response is None or is_replay else self._reformat(response)
 
-    def flow_refusal(self) -> Response | None:
-        """What the client gets instead of the handler's response, since a flow of the request has not ended."""
-        error = self.scope.unfinished
-        if error is None or not self.is_open:
+    @property
+    def may_refuse_for_flow(self) -> bool:
+        """False if `flow_refusal` is sure to return None."""
+        return self.is_open and (self.has_earlier_flows or self.scope.unfinished is not None)
+
+    def flow_refusal(self, status: int | None = None, headers: Iterable[tuple[str, str]] = ()) -> Response | None:
+        """What the client gets instead of the handler's response, for a flow of the request. It may block.
+
+        Without the head of a response, only the flows of this attempt count."""
+        if not self.may_refuse_for_flow:
             return None
-        _log.warning("%s: %s", self, error, exc_info=error.__cause__)
-        refusal = self._reformat(refusals.of_flow(error.answer))
+        if error := self.scope.unfinished:
+            _log.warning("%s: %s", self, error, exc_info=error.__cause__)
+            refusal = refusals.of_flow(error.answer)
+        elif status and (other := self._overrule(status, list(headers))):
+            refusal = other
+        else:
+            return None
+        refusal = self._reformat(refusal)
         return Response(refusal.status, [*refusal.headers, (OUTCOME_HEADER, "release")], refusal.body)
 
     def end(self, status: int | None = None) -> Response | None:
@@ -153,7 +165,7 @@ class Exchange(Holder):
     def _begin(self, members: Answer, grant: Answer, sent: float, caller: str | None) -> Response | None:
         route = self.route
         claim = {**members, "key": key_of(grant), "key_encoding": None, "traceparent": self._traceparent}
-        execution = Execution(route.client, claim, grant, sent)
+        execution = Execution(route.client, claim, grant, sent, route.only_flows)
         execution.caller = caller
         try:
             execution._begin(mark=route.marks)

@@ -18,11 +18,12 @@ _HANDLER_TIMEOUT_S: Final = 600.0
 class Execution(Run):
     """What a handler is given: a `Run` that also has the `tenant`, the `key` and the `value` of its claim."""
 
-    def __init__(self, client: Client, claim: Answer, grant: Answer, sent: float) -> None:
+    def __init__(self, client: Client, claim: Answer, grant: Answer, sent: float, only_flows: bool) -> None:
         super().__init__(client, claim, grant, sent)
         self.key: str | bytes = claim["key"]
         self.value: str | None = claim.get("value")
         self._has_begun = False
+        self._only_flows = only_flows
         self._keep_renewing()
 
     def mark(self) -> None:
@@ -32,6 +33,8 @@ class Execution(Run):
 
     def checkpoint(self, point: Any) -> None:
         """Keeps a JSON value, at most 4 KiB, for a next attempt. From here on, no status releases the key. Raises LostLease."""
+        if self._only_flows:
+            raise TypeError("a checkpoint is not for a route with only_flows: use a step")
         self._has_begun = True
         super().checkpoint(point)
 
@@ -42,6 +45,13 @@ class Execution(Run):
     async def acheckpoint(self, point: Any) -> None:
         """`checkpoint` without blocking the event loop."""
         await apart(self.checkpoint, point)
+
+    def _judge(self, **members: Any) -> Answer:
+        """The reply of `end`, while the claim stays held: a node records nothing for the token 0."""
+        of_claim = {name: self._claim[name] for name in ("tenant", "operation", "key", "traceparent")}
+        answer: Answer = self._client.call("http/end", **of_claim, token="0", timeout=CALL_TIMEOUT_S, **members)
+        log_warnings(answer)
+        return answer
 
     def _keep_renewing(self) -> None:
         self._give_up_at = now() + _HANDLER_TIMEOUT_S

@@ -14,11 +14,13 @@ from .._run import Run
 from .._scope import RequestScope
 from .._steps import is_of_one_step
 from .._text import message, shown_tenant
+from .._turn import take_seat
 from ..errors import HapaxError, NothingHappened, Unavailable
+from . import called_flows, refusals
 from .buffer import Buffer
 from .execution import Execution
 from .raised import Raised
-from .response import Response
+from .response import Headers, Response
 from .route import Route
 
 _log = logging.getLogger("hapax")
@@ -39,7 +41,11 @@ class Holder:
         #: The handler's response, once it is taken.
         self.response: Buffer | None = None
         #: To be entered around the handler.
-        self.scope = RequestScope(self._note_claim, route.only_flows)
+        self.scope = RequestScope(self._note_claim, self._name_flow, route.only_flows)
+        #: Whether an earlier attempt has called a flow.
+        self.has_earlier_flows = False
+        self._flows: list[str] = []
+        self._is_stored = False
         self._context = ""
         self._called = 0.0
         self._responses_begun = 0
@@ -111,10 +117,44 @@ class Holder:
         if self.execution:
             self.execution._has_begun = True
 
+    def _name_flow(self, tenant: str, operation: str, key: object) -> None:
+        """Rule: the checkpoint names a flow before its claim, as long as a retry may run the handler. Raises Unavailable."""
+        if not self.execution or (entry := called_flows.entry_of(tenant, operation, key)) is None:
+            return
+        if seat := take_seat():  # Its batch must not wait for a thread that waits for the lock.
+            seat.leave()
+
+        with self._ending:
+            if self._is_stored or entry in self._flows:
+                return
+            flows = called_flows.with_entry(self._flows, entry)
+            try:
+                self.execution._renew(checkpoint=called_flows.checkpoint_of(flows))
+            except HapaxError as error:
+                detail = f"the request's checkpoint is not confirmed: {error}"
+                raise Unavailable({"reply": "unavailable", "detail": detail}) from error
+            self._flows = flows
+
+    def _overrule(self, status: int, headers: Headers) -> Response | None:
+        """What a node sends in the place of a response, for the flows of earlier attempts.
+
+        The end of the claim cannot decide that: some responses leave before it, and others are never recorded."""
+        if not self.has_earlier_flows or not self.execution:
+            return None
+        http = {**Response(status, headers)._to_wire(is_whole=False), "begun": self.execution._has_begun}
+        try:
+            answer = self.execution._judge(context=self._context, route=self.route.rules, http=http)
+        except HapaxError as error:
+            _log.warning("%s: a request is refused, because its flows cannot be looked up: %s", self, error)
+            return refusals.unavailable()
+        return Response._from_wire(answer["http"]) if "http" in answer else None
+
     def _hold(self, execution: Execution, context: str) -> None:
         self.execution = self.scope.execution = execution
         self._context = context
         self._called = now()
+        self._flows = called_flows.entries_in(execution.last_checkpoint) if self.route.only_flows else []
+        self.has_earlier_flows = bool(self._flows)
 
     def _record(self, execution: Execution, buffer: Buffer) -> Response | None:
         context, self._context = self._context, ""
@@ -134,6 +174,7 @@ class Holder:
         finally:
             execution._over.set()
 
+        self._is_stored = answer.get("reply") == "completed"
         if answer.get("outcome") == "in_doubt":
             _log.warning("%s: the key is in doubt after status %s", self, buffer.status)
         return Response._from_wire(answer["http"]) if "http" in answer else None

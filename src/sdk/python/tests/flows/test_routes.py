@@ -19,7 +19,16 @@ from hapax import asgi, wsgi
 from hapax.flask import Idempotency
 
 KEY = {"Idempotency-Key": "k"}
-urlpatterns = [path("pay", lambda request: HttpResponse(settings.WORK(request.hapax), status=201))]
+urlpatterns = [path("pay", lambda request: django_response(*answer_of(settings.WORK(request.hapax))))]
+
+
+def answer_of(value):
+    """Work returns a body and a status, or the body of a 201."""
+    return value if isinstance(value, tuple) else (value, 201)
+
+
+def django_response(body, status):
+    return HttpResponse(body, status=status)
 
 
 def with_django(work, options):
@@ -35,7 +44,7 @@ def with_django(work, options):
 
 def with_fastapi(work, options):
     def handle(request: fastapi.Request):
-        return fastapi.Response(work(request.state.hapax), 201)
+        return fastapi.Response(*answer_of(work(request.state.hapax)))
 
     app = fastapi.FastAPI()
     app.add_middleware(asgi.IdempotencyMiddleware, **options)
@@ -54,14 +63,14 @@ def with_fastapi(work, options):
 def with_flask(work, options):
     app = flask.Flask(__name__)
     Idempotency(app, **options)
-    app.post("/pay")(lambda: (work(flask.g.hapax), 201))
+    app.post("/pay")(lambda: answer_of(work(flask.g.hapax)))
     return lambda body: of_werkzeug(app.test_client(), body)
 
 
 def with_wsgi(work, options):
     def app(environ, start_response):
-        body = work(environ["hapax.execution"])
-        start_response("201 Created", [])
+        body, status = answer_of(work(environ["hapax.execution"]))
+        start_response(f"{status} Status", [])
         return [body.encode()]
 
     return lambda body: of_werkzeug(WsgiClient(wsgi.IdempotencyMiddleware(app, **options)), body)
@@ -199,3 +208,152 @@ def test_a_flow_whose_end_or_claim_fails_leaves_its_handler_no_last_word(monkeyp
 
     monkeypatch.setattr(hapax.Client, "call", refuse)
     assert with_flask(work, {"caller": hapax.ONE_CALLER, "operation": "request", "only_flows": True})(b"a")[0] == status
+
+
+class Shop:
+    """Its flow fails once after its charge. Its handler answers its second call with `early`."""
+
+    def __init__(self, early):
+        self.early, self.calls, once = early, 0, fails(OSError())
+
+        @hapax.flow("pay", key=lambda: "order-é", request=lambda: 1)
+        def pay(run):
+            run.step("psp", str)
+            once()
+
+        self.pay = pay
+
+    def handle(self, _):
+        self.calls += 1
+        if self.calls == 2:
+            return self.early()
+        self.pay()
+        return "paid"
+
+
+@pytest.mark.parametrize("early", [402, 200])
+def test_a_retry_that_does_not_reach_its_unfinished_flow_gets_409(serve, early):
+    post = serve(Shop(lambda: ("early", early)).handle, only_flows=True)
+    responses = [post(b"a") for _ in range(3)]
+    assert [status for status, *_ in responses] == [409, 409, 201] and responses[1][1]["retry-after"] == "1"
+
+
+@pytest.mark.parametrize(("early", "statuses"), [(402, [410, 201]), (200, [200, 200])])
+def test_a_retry_is_not_refused_once_its_flow_has_succeeded(serve, early, statuses, monkeypatch):
+    shop, warnings = Shop(lambda: ("early", early)), []
+    monkeypatch.setattr("hapax._warnings.warn_once", warnings.append)
+    post = serve(shop.handle, only_flows=True)
+    assert post(b"a")[0] == 409
+    shop.pay()
+    assert [post(b"a")[0] for _ in range(2)] == statuses
+    assert any("a retry got 410" in it for it in warnings) == (early == 402)
+
+
+def test_a_stream_does_not_hide_an_unfinished_flow(serve):
+    post = serve(Shop(lambda: ("x" * (300 << 10), 200)).handle, only_flows=True)
+    assert [post(b"a")[0] for _ in range(3)] == [409, 409, 201]
+
+
+def test_another_request_does_not_take_the_key_of_an_unfinished_flow(serve):
+    shop = Shop(lambda: ("invalid", 400))
+    post = serve(shop.handle, only_flows=True)
+    statuses = [post(body)[0] for body in (b"a", b"")]
+    shop.calls = 2
+    assert [*statuses, post(b"a")[0]] == [409, 422, 201]
+
+
+def test_a_flow_that_failed_before_its_first_step_overrules_nothing(serve):
+    shop = Shop(lambda: ("early", 402))
+    shop.pay = hapax.flow("pay")(lambda run: fails(OSError())())
+    post = serve(shop.handle, only_flows=True)
+    assert [post(b"a")[0] for _ in range(2)] == [500, 402]
+
+
+def test_the_checkpoint_of_such_a_route_is_not_the_handlers(serve):
+    def work(execution):
+        with pytest.raises(TypeError, match="use a step"):
+            execution.checkpoint("half")
+        return "refused"
+
+    assert serve(work, only_flows=True)(b"a")[::2] == (201, b"refused")
+
+
+def test_a_flow_is_not_claimed_once_its_request_has_lost_the_lease(client, serve):
+    def work(execution):
+        client.call("release", "request", "k", token=str(execution.token), reason="frozen")
+        return hapax.flow("pay")(lambda run: "paid")()
+
+    assert serve(work, only_flows=True)(b"a")[0] == 503 and not list(client.records(operation="pay"))
+
+
+def fastapi_app():
+    app = fastapi.FastAPI()
+    app.add_middleware(asgi.IdempotencyMiddleware, caller=hapax.ONE_CALLER, operation="request", only_flows=True,
+                       retryable=[LookupError])
+    app.add_exception_handler(LookupError, lambda *_: fastapi.Response(status_code=404))
+    return app
+
+
+@pytest.mark.parametrize("way", ["dependency", "retryable", "background"])
+@pytest.mark.parametrize(("has_succeeded", "status"), [(False, 409), (True, 410)])
+def test_a_response_that_is_not_recorded_is_overruled_too(way, has_succeeded, status):
+    app, shop = fastapi_app(), Shop(None)
+
+    def check():
+        if shop.calls and way == "dependency":
+            raise fastapi.HTTPException(403)
+        yield
+
+    @app.post("/pay", dependencies=[fastapi.Depends(check)])
+    def handle(tasks: fastapi.BackgroundTasks):
+        if not shop.calls:
+            shop.handle(None)
+        if way == "retryable":
+            raise LookupError
+        tasks.add_task(str)
+        return fastapi.Response(status_code=402)
+
+    assert asyncio.run(post_to_asgi(app, "/pay")).status == 409
+    if has_succeeded:
+        shop.pay()
+    assert asyncio.run(post_to_asgi(app, "/pay")).status == status
+
+
+def test_a_retry_gets_503_if_no_node_judges_its_response(monkeypatch):
+    post = with_flask(Shop(lambda: ("early", 402)).handle, {"caller": hapax.ONE_CALLER, "operation": "request", "only_flows": True})
+    call, outage = hapax.Client.call, fails(hapax.Unavailable({"reply": "unavailable"}))
+    assert post(b"a")[0] == 409
+    monkeypatch.setattr(hapax.Client, "call", lambda it, verb, **rest: (verb == "http/end" and outage()) or call(it, verb, **rest))
+    assert post(b"a")[0] == 503
+
+
+def test_the_checkpoint_names_concurrent_flows_once_and_as_many_as_fit(client):
+    app, seen = fastapi_app(), []
+
+    @hapax.flow("pay", key=lambda number: bytes([number]) * 255, tenant="acme")
+    async def pay(number, run):
+        return number
+
+    @app.post("/pay", status_code=500)
+    async def handle(request: fastapi.Request):
+        seen.append(request.state.hapax.last_checkpoint)
+        if len(seen) == 1:
+            await asyncio.gather(*map(pay, [1, 2, 3, 1]))
+        for number in range(4, 12) if len(seen) == 2 else ():
+            await pay(number)
+
+    for _ in range(3):
+        asyncio.run(post_to_asgi(app, "/pay"))
+    entries = [f"acme pay {f'{number:02x}' * 255}" for number in range(12)]
+    assert sorted(seen[1]["hapax_flows"]) == entries[1:4] and seen[2] == {"hapax_flows": entries[5:]}
+
+
+def test_a_background_task_may_call_a_flow_after_the_response_is_stored():
+    app, effects = fastapi_app(), []
+    pay = hapax.flow("pay")(lambda run: run.step("psp", effects.append))
+
+    @app.post("/pay")
+    def handle(tasks: fastapi.BackgroundTasks):
+        tasks.add_task(pay)
+
+    assert (asyncio.run(post_to_asgi(app, "/pay")).status, len(effects)) == (200, 1)

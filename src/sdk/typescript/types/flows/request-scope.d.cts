@@ -3,6 +3,7 @@ export class RequestScope {
     constructor(run: import("../run.cjs").Run);
     /** @type {string | undefined} */
     caller: string | undefined;
+    calledFlows: CalledFlows;
     /** Follows `handle` across `await` and timers. @template T @param {() => T} handle @returns {T} */
     enter<T>(handle: () => T): T;
     /** Why a flow has not ended. The client hears of it, whatever the handler answers. @returns {HapaxError | undefined} */
@@ -18,4 +19,5 @@ export class RequestScope {
 }
 /** @returns {RequestScope | undefined} */
 export function requestScope(): RequestScope | undefined;
+import { CalledFlows } from "./called-flows.cjs";
 import { HapaxError } from "../errors.cjs";

@@ -43,10 +43,13 @@ export class Attempt {
     call<T>(handle: () => T): T;
     /** Lets the flows of a handler find its request, also that of a shadow. @template T @param {() => T} handle @returns {T} */
     inScope<T>(handle: () => T): T;
-    /** Whether a flow of the request has not ended. The client then gets `refuseForFlow`, whatever the handler answers. */
-    get hasUnfinishedFlow(): boolean;
-    /** Frees the key for a retry, and returns what to send. @returns {Promise<Message>} */
-    refuseForFlow(): Promise<Message>;
+    /** False if `refuseForFlow` is sure to return nothing. @returns {boolean} */
+    get mayRefuseForFlow(): boolean;
+    /**
+     * If a flow of the request does not let a response stand, frees the key for a retry, and returns what to send.
+     * @param {Message} [head] Without it, only the flows of this attempt count. @returns {Promise<Message | undefined>}
+     */
+    refuseForFlow(head?: Message): Promise<Message | undefined>;
     /** As `call`, for a handler that returns its response. @template T @param {() => Promise<T>} handle @returns {Promise<T>} */
     callAndWait<T>(handle: () => Promise<T>): Promise<T>;
     /**
