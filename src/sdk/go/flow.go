@@ -116,11 +116,14 @@ func (f *Flow[A, T]) newExecution(key string, opts []Option) (execution, error) 
 func (f *Flow[A, T]) call(
 	ctx context.Context, e execution, given *storedArguments, acquire func() (*lease.Lease, *wire.Reply, error),
 ) (done Executed[T], err error) {
+	err = unfinished(errPanicked.Error(), nil) // Each return replaces it.
 	if request := lease.RequestOf(ctx); request != nil {
 		request.Note(lease.UnfinishedFlow{Address: e.address, Reply: "in_flight"}) // The handler may stop waiting for this goroutine.
 		defer func() { request.Note(unfinishedFlow(ctx, e.address, err)) }()
+		if err := request.Name(ctx, e.address); err != nil {
+			return Executed[T]{}, &Error{Reply: "unavailable", Detail: "the request's checkpoint does not name the flow", Cause: err}
+		}
 	}
-	err = unfinished(errPanicked.Error(), nil) // Each return replaces it.
 
 	held, stored, refusal := acquire()
 	switch {

@@ -35,7 +35,11 @@ func (r *Run) Mark(ctx context.Context) error {
 }
 
 // Checkpoint stores point, at most 4 KiB of JSON, from which the next attempt can continue.
+// It is an error on a route with [hapax/hapaxhttp.OnlyFlows], whose checkpoint names the request's flows.
 func (r *Run) Checkpoint(ctx context.Context, point any) error {
+	if (*lease.Lease)(r).NamesFlows() {
+		return invalid("a checkpoint is not for a route with OnlyFlows: use a step", nil)
+	}
 	data, err := exact.Marshal(point)
 	if err != nil {
 		return invalid("the checkpoint cannot be stored", err)

@@ -11,6 +11,7 @@ import (
 
 	"hapax/hapaxhttp"
 	"hapax/internal/ending"
+	"hapax/internal/lease"
 )
 
 const unwritten = -1
@@ -130,10 +131,13 @@ func (w *writer) finish() {
 }
 
 func (w *writer) reportFailure() {
-	err := w.unansweredError()
+	err, request := w.unansweredError(), lease.RequestOf(w.ctx)
 	switch isSilent := w.status == 0 && err == nil; {
 	case isSilent && w.gin.FullPath() == "" && w.Status() >= http.StatusBadRequest:
-		w.Header().Set("Hapax-Outcome", string(hapaxhttp.OutcomeRelease)) // No route has matched.
+		// No route has matched. A node would not hold a stated release against earlier flows.
+		if !request.HasEarlierFlows() {
+			w.Header().Set("Hapax-Outcome", string(hapaxhttp.OutcomeRelease))
+		}
 		return
 	case isSilent:
 		err = w.gin.Error(noResponse{}).Err
@@ -142,6 +146,9 @@ func (w *writer) reportFailure() {
 	}
 
 	hapaxhttp.Fail(w.ctx, err)
+	if request != nil && !w.Written() {
+		request.HasOpenError.Store(true)
+	}
 	if !w.isPassedOn && w.status < http.StatusBadRequest {
 		w.status = http.StatusInternalServerError // An outer handler can still replace it.
 	}

@@ -23,7 +23,10 @@ var errBank = errors.New("the bank has failed")
 
 // routeTo returns a function that posts a body with the key "k" to a protected handler, as the caller m-1.
 func routeTo(client *hapax.Client, handler http.HandlerFunc, opts ...hapaxhttp.Option) func(body string) *httptest.ResponseRecorder {
-	protected := hapaxhttp.Middleware(client, append(opts, hapaxhttp.Caller(func(*http.Request) string { return "m-1" }))...)(handler)
+	return posting(hapaxhttp.Middleware(client, append(opts, hapaxhttp.Caller(func(*http.Request) string { return "m-1" }))...)(handler))
+}
+
+func posting(protected http.Handler) func(body string) *httptest.ResponseRecorder {
 	return func(body string) *httptest.ResponseRecorder {
 		r, w := httptest.NewRequest(http.MethodPost, "/pay", strings.NewReader(body)), httptest.NewRecorder()
 		r.Header.Set("Idempotency-Key", "k")

@@ -123,6 +123,18 @@ func (rec *recorder) abort() {
 	rec.endClaim(false)
 }
 
+// overrulePanic answers in the place of a handler that has panicked, if a flow contradicts what outer code may make of that.
+func (rec *recorder) overrulePanic() {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	if rec.phase != buffering || rec.refuseUnfinished() || !rec.flows.HasEarlierFlows() {
+		return
+	}
+	if instead := rec.endUnstored(possibleRefusal); instead != nil {
+		rec.replace(instead)
+	}
+}
+
 // finish ends the claim and the response of a handler that has returned.
 func (rec *recorder) finish() {
 	rec.mu.Lock()
@@ -217,7 +229,8 @@ func (rec *recorder) begin(status int) {
 	case status/100 != 4 && rec.noEffect == "" && inPanic():
 		rec.failure = "the handler panicked"
 	}
-	if mediaType(rec.header) == "text/event-stream" {
+	mayBeOverruled := status >= http.StatusBadRequest && rec.flows.HasEarlierFlows()
+	if mediaType(rec.header) == "text/event-stream" && !mayBeOverruled {
 		rec.send()
 	} else {
 		rec.timer = time.AfterFunc(max(rec.config.bufferTimeout-time.Since(rec.called), lateBodyTimeout), rec.onBufferTimeout)
@@ -231,11 +244,16 @@ func (rec *recorder) sendWhole() {
 	}
 	rec.noteSending()
 	if instead := rec.endClaim(true); instead != nil {
-		rec.phase = closed
-		respond(rec.w, rec.config.formatted(rec.request, instead))
+		rec.replace(instead)
 		return
 	}
 	rec.sendBuffered()
+}
+
+// replace sends another response, and ignores what the handler still writes.
+func (rec *recorder) replace(instead *wire.Response) {
+	rec.phase = closed
+	respond(rec.w, rec.config.formatted(rec.request, instead))
 }
 
 // refuseUnfinished answers in the handler's place if one of its flows has not ended, and reports whether it did.
@@ -243,10 +261,9 @@ func (rec *recorder) refuseUnfinished() bool {
 	flow, found := rec.flows.Unfinished()
 	if found {
 		rec.endClaim(false)
-		rec.phase = closed
 		log := rec.config.client.Log(flow.Address)
 		log.WarnContext(rec.held.Context(), "hapax: the flow of a request has not ended", "error", flow.Cause)
-		respond(rec.w, rec.config.formatted(rec.request, unfinished(flow)))
+		rec.replace(unfinished(flow))
 	}
 	return found
 }

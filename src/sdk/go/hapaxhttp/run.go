@@ -19,7 +19,7 @@ func (e *exchange) run(held *lease.Lease) {
 		outer: e.w.Header().Clone(), header: e.w.Header().Clone(), called: time.Now(),
 	}
 	if e.route.OnlyFlows {
-		rec.flows = &lease.Request{Grant: held.Grant(), Caller: e.callerName, FirstSent: e.sent}
+		rec.flows = lease.NewRequest(held, e.callerName, e.sent)
 		ctx = lease.WithRequest(ctx, rec.flows)
 	}
 	rec.unrouted = isUnrouted(e.next, e.r)
@@ -40,6 +40,7 @@ func (e *exchange) run(held *lease.Lease) {
 	defer func() {
 		if p := recover(); p != nil {
 			e.noteRouter()
+			rec.overrulePanic()
 			rec.close()
 			if err, ok := p.(error); ok {
 				rec.fail(err)

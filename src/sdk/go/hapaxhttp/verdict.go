@@ -9,6 +9,9 @@ import (
 	"hapax/internal/wire"
 )
 
+// possibleRefusal stands for the response that outer code will make of an error.
+const possibleRefusal = http.StatusBadRequest
+
 // findings are what the middleware knows of a handler beside its response. Each text is a reason for operators, or empty.
 type findings struct {
 	crash    string // the outcome is unknown, whatever the response says
@@ -87,10 +90,13 @@ func (rec *recorder) endClaim(complete bool) *wire.Response {
 	own.Header = ownHeaders(own.Header, rec.outer)
 	begun := rec.held.HasBegun()
 	_, isUnfinished := rec.flows.Unfinished()
+	hasFailed := rec.crash != "" || !hasOutcome(own.Header) && (rec.failure != "" || rec.noEffect != "" || rec.unrouted && !begun)
 	switch {
 	case isUnfinished:
 		rec.held.Release("one of its flows has not ended")
 		return nil
+	case hasFailed && complete && rec.flows.HasEarlierFlows():
+		return rec.endFailedRetry()
 	case rec.crash != "":
 		rec.held.Fail(rec.crash)
 		return nil
@@ -109,12 +115,44 @@ func (rec *recorder) endClaim(complete bool) *wire.Response {
 		return nil
 	}
 
-	described := own.describe(complete).Add(wire.Body{"begun": wire.Optional(begun)})
+	return rec.endByNode(rec.route, &own, complete)
+}
+
+// endFailedRetry is endClaim for a failure whose response the flows of earlier attempts may contradict.
+func (rec *recorder) endFailedRetry() *wire.Response {
+	status := rec.response.Status
+	if rec.flows.HasOpenError.Load() {
+		status = possibleRefusal
+	}
+	instead := rec.endUnstored(status)
+	if instead == nil && rec.isAcknowledged() { // The key is released, so the sender must deliver again.
+		return notClaimed("unavailable")
+	}
+	return instead
+}
+
+// endUnstored has a node hold a status against the flows of earlier attempts, and release the key in any case.
+func (rec *recorder) endUnstored(status int) *wire.Response {
+	route, response := rec.route, Response{Status: status}
+	if route.Outcomes[status] != OutcomeRelease {
+		route.Outcomes = nil // A node stores the refusal of a repeat only if its outcome is stated.
+	}
+	if status < http.StatusBadRequest {
+		response.Header = http.Header{outcomeHeader: {string(OutcomeInDoubt)}}
+	}
+	return rec.endByNode(route, &response, false)
+}
+
+// endByNode is endClaim for a response that a node judges.
+func (rec *recorder) endByNode(route route, own *Response, complete bool) *wire.Response {
+	described := own.describe(complete).Add(wire.Body{"begun": wire.Optional(rec.held.HasBegun())})
 	grant := rec.held.Grant()
-	body := wire.Body{"context": grant.Reply.Context, "route": rec.route, "http": described}
-	// Complete logs its error, and the client gets the response all the same.
-	reply, _ := rec.held.Complete("http/end", body)
-	if reply == nil {
+	body := wire.Body{"context": grant.Reply.Context, "route": route, "http": described}
+	reply, _ := rec.held.Complete("http/end", body) // It logs its error.
+	if reply == nil || reply.Outcome == "" && reply.HTTP == nil {
+		if rec.flows.HasEarlierFlows() { // No node has held the response against them.
+			return notClaimed("unavailable")
+		}
 		return nil
 	}
 	if Outcome(reply.Outcome) == OutcomeInDoubt {

@@ -48,6 +48,8 @@ type Lease struct {
 	grant   Grant
 	untrack func()
 
+	namesFlows bool // It is set before the work begins.
+
 	work       context.Context
 	cancelWork context.CancelCauseFunc
 	held       context.Context // done when the lease is lost or ended

@@ -2,20 +2,41 @@ package lease
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"hapax/internal/wire"
 )
 
+const (
+	maxKey        = 255
+	maxCheckpoint = 4 << 10
+)
+
 type requestKey struct{}
+
+// calledFlows is the checkpoint of a request. Each entry has tenant, operation and the key in hex.
+type calledFlows struct {
+	Entries []string `json:"hapax_flows"`
+}
 
 // A Request is one run of a handler that has no effect outside its flows. It is safe for concurrent use.
 type Request struct {
 	Grant     Grant
 	Caller    *string   // nil if all clients are one caller
 	FirstSent time.Time // zero unless a function of the application has found it
+	// HasOpenError says that the handler has left an error to outer code, which may make any response of it.
+	HasOpenError atomic.Bool
+
+	held            *Lease
+	hasEarlierFlows bool
+
+	naming sync.Mutex // It keeps the writes of the checkpoint in order.
+	called calledFlows
 
 	mu         sync.Mutex
 	keyTakenBy []string
@@ -28,6 +49,49 @@ type UnfinishedFlow struct {
 	Reply      string
 	RetryAfter time.Duration
 	Cause      error
+}
+
+// NewRequest returns the request that runs under held. Its checkpoint is then no longer the handler's.
+func NewRequest(held *Lease, caller *string, firstSent time.Time) *Request {
+	held.namesFlows = true
+	r := &Request{Grant: held.Grant(), Caller: caller, FirstSent: firstSent, held: held}
+	_ = json.Unmarshal(r.Grant.Reply.LastCheckpoint(), &r.called) // Any other checkpoint names no flow.
+	r.hasEarlierFlows = len(r.called.Entries) > 0
+	return r
+}
+
+// NamesFlows reports whether the checkpoint is that of a [Request].
+func (l *Lease) NamesFlows() bool { return l.namesFlows }
+
+// HasEarlierFlows reports whether an earlier attempt has called a flow, so that a node must judge the response. r may be nil.
+func (r *Request) HasEarlierFlows() bool { return r != nil && r.hasEarlierFlows }
+
+// Name makes sure that the request's checkpoint names a flow. After an error, the flow must not be claimed.
+func (r *Request) Name(ctx context.Context, flow wire.Address) error {
+	if len(flow.Key) > maxKey || wire.CheckTenant(flow.Tenant) != nil || wire.CheckOperation(flow.Operation) != nil {
+		return nil // A node refuses its claim, and its entry could displace all others.
+	}
+	entry := fmt.Sprintf("%s %s %x", flow.Tenant, flow.Operation, flow.Key)
+	r.naming.Lock()
+	defer r.naming.Unlock()
+	if slices.Contains(r.called.Entries, entry) {
+		return nil
+	}
+
+	more := calledFlows{append(slices.Clone(r.called.Entries), entry)}
+	for len(more.encode()) > maxCheckpoint {
+		more.Entries = more.Entries[1:]
+	}
+	if err := r.held.Checkpoint(ctx, more.encode()); err != nil {
+		return err
+	}
+	r.called = more
+	return nil
+}
+
+func (c calledFlows) encode() []byte {
+	data, _ := json.Marshal(c) // This type cannot fail.
+	return data
 }
 
 // WithRequest returns a context whose flows belong to r.

@@ -40,7 +40,11 @@ public interface Execution {
     /** Where an earlier attempt got to. */
     Optional<Stored> lastCheckpoint();
 
-    /** Stores up to 4 KiB from which a later attempt can continue. If it throws {@link HapaxException}, stop the work. */
+    /**
+     * Stores up to 4 KiB from which a later attempt can continue. If it throws {@link HapaxException}, stop the work.
+     *
+     * @throws IllegalStateException on a route with {@code onlyFlows}, whose checkpoint names the request's flows
+     */
     void checkpoint(Object point);
 
     /** Records that the effect may happen from here on. If it throws {@link HapaxException}, stop the work. */

@@ -120,6 +120,7 @@ public final class Flow<A, T> {
     private Executed<T> start(Once<T> once, A argument, String caller) {
         Map<String, Object> stored = arguments.store(argument, caller);
         Attempt<T> attempt = once.attempt();
+        Progress.currentFlows().ifPresent(request -> request.name(attempt.address()));
         return attempt.hold(lease -> {
             // A flow keeps its first argument: the request may stand for less than all of it.
             boolean isStored = lease.grant().object("flow").orElseThrow().flag("has_arguments");

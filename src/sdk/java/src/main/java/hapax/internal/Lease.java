@@ -53,6 +53,7 @@ public final class Lease implements Execution {
     private volatile long giveUpAt = Long.MAX_VALUE;
     private volatile Future<?> timer;
     private volatile boolean hasOwnProgress;
+    private volatile boolean namesFlows;
     private volatile Connection connection;
 
     public Lease(Core core, Address address, Map<String, Object> claim, Reply grant, long sentAt) {
@@ -172,8 +173,20 @@ public final class Lease implements Execution {
 
     @Override
     public void checkpoint(Object point) {
+        if (namesFlows) {
+            throw new IllegalStateException("a checkpoint is not for a route with onlyFlows: use a step");
+        }
         hasOwnProgress = true;
-        renewInOrder(Map.of("checkpoint", Json.write(core.tree(point)), "checkpoint_encoding", "utf-8"));
+        storeCheckpoint(Json.write(core.tree(point)));
+    }
+
+    /** Keeps the checkpoint for the flows of a request. */
+    void reserveCheckpoint() {
+        namesFlows = true;
+    }
+
+    void storeCheckpoint(String json) {
+        renewInOrder(Map.of("checkpoint", json, "checkpoint_encoding", "utf-8"));
     }
 
     @Override

@@ -218,7 +218,7 @@ final class Admission {
     private RequestFlows flows(Lease lease, Map<String, Object> members) {
         String fingerprint = lease.grant().text("fingerprint").orElseThrow();
         return new RequestFlows(
-                new RequestFlows.Identity(lease.address(), fingerprint, callerName, (String) members.get("first_sent")));
+                new RequestFlows.Identity(lease.address(), fingerprint, callerName, (String) members.get("first_sent")), lease);
     }
 
     private Decision unavailable(Claim claim, Address address, UnavailableException failure, boolean mayPass) {

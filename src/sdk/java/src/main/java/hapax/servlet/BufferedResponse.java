@@ -106,6 +106,11 @@ final class BufferedResponse extends CommittingResponse {
         return streamHeaders != null;
     }
 
+    /** Whether the client has nothing of it yet. */
+    boolean isReplaceable() {
+        return !isStream() && !target.isCommitted();
+    }
+
     boolean hasHungUp() {
         return body.hasHungUp();
     }
@@ -154,6 +159,12 @@ final class BufferedResponse extends CommittingResponse {
     void replace(Answer answer) throws IOException {
         restart();
         Responses.send(answer, target);
+    }
+
+    /** Also keeps outer code from changing that response. */
+    void replaceAndCommit(Answer answer) throws IOException {
+        replace(answer);
+        target.flushBuffer();
     }
 
     private void restart() {

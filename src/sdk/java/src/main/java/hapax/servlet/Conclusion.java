@@ -11,6 +11,8 @@ import hapax.internal.Log;
 import hapax.internal.Progress;
 import hapax.internal.Progress.Stage;
 import jakarta.servlet.http.HttpServletResponse;
+import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
@@ -31,6 +33,7 @@ final class Conclusion {
     private final String context;
     private final BufferedResponse response;
     private final Progress progress;
+    private final boolean hasEarlierFlows;
     private volatile boolean isResumed;
 
     Conclusion(Route route, Admission.Run run, BufferedResponse response, Progress progress) {
@@ -39,6 +42,7 @@ final class Conclusion {
         lease = run.lease();
         context = run.grant().text("context").orElse("");
         this.response = response;
+        hasEarlierFlows = run.flows() != null && run.flows().hasEarlierFlows();
     }
 
     /** An async request is dispatched again, with the result or the exception of its work. */
@@ -46,37 +50,38 @@ final class Conclusion {
         isResumed = true;
     }
 
-    /** Ends the claim, unless a node is to judge the response. Returns whether it did. */
-    boolean endWithoutNode(Origin origin) {
+    /** The step that ends the claim, unless the response may be taken at its word. A failure's success is withdrawn at once. */
+    Optional<Runnable> endWithoutNode(Origin origin) {
         Throwable thrown = response.isCancelled() ? null : origin.handled;
         boolean hasOutcome = !response.outcomes().isEmpty();
+        int status = response.getStatus();
+        Runnable end = null;
         if (response.isCancelled()) {
-            abandon("the client hung up, and its stream was cancelled", isSuccess());
+            end = () -> abandon("the client hung up, and its stream was cancelled", isSuccess());
         } else if (isMadeOutside(origin)) {
-            abandon("status " + response.getStatus() + " was made outside the filter, after the handler had begun; "
+            end = () -> abandon("status " + status + " was made outside the filter, after the handler had begun; "
                     + "let ASYNC dispatches pass authorization and reach the filter", isSuccess());
         } else if (isBeforeHandler() && !hasOutcome && (!isSuccess() || (thrown != null && route.webhook == null))) {
-            lease.release("status " + response.getStatus() + " came before the handler");
+            end = () -> lease.release("status " + status + " came before the handler");
         } else if (thrown != null && (progress.stage() == Stage.RETURNED || response.wasRestarted() || response.isStream())) {
-            endFailed(thrown, true, isSuccess() && !response.mustWithdrawSuccess());
+            boolean isAnswered = isSuccess() && !response.mustWithdrawSuccess();
+            end = () -> endFailed(thrown, true, isAnswered);
             response.withdrawSuccess();
         } else if (thrown != null && !hasOutcome && matchedNoRoute(origin)) {
-            lease.release("no route matched");
+            end = () -> lease.release("no route matched");
         } else if (thrown != null && !hasOutcome && isFailure(thrown)) {
-            endFailed(thrown, false, isSuccess());
-        } else if (progress.lacksCommit() && !route.hasOnlyFlows && !hasOutcome && response.getStatus() < 400) {
-            abandon("status " + response.getStatus() + " followed a transaction that did not commit", isSuccess());
+            end = () -> endFailed(thrown, false, isSuccess());
+        } else if (progress.lacksCommit() && !route.hasOnlyFlows && !hasOutcome && status < 400) {
+            end = () -> abandon("status " + status + " followed a transaction that did not commit", isSuccess());
         } else if (response.replacesSuccess() && !hasOutcome) {
-            lease.abandon("status " + response.getStatus() + " replaced a success");
-        } else if (!response.isCancelled() && response.hasWrongLength()) {
-            abandon("the response does not have its Content-Length", isSuccess());
+            end = () -> lease.abandon("status " + status + " replaced a success");
+        } else if (response.hasWrongLength()) {
+            end = () -> abandon("the response does not have its Content-Length", isSuccess());
         } else if (lease.isLost() && !hasOutcome && response.isUntouched()) {
-            lease.abandon("the handler returned without a response after its lease was lost");
+            end = () -> lease.abandon("the handler returned without a response after its lease was lost");
             response.setStatus(HttpServletResponse.SC_INTERNAL_SERVER_ERROR);
-        } else {
-            return false;
         }
-        return true;
+        return Optional.ofNullable(end);
     }
 
     /** The response as a node is to judge it. */
@@ -95,7 +100,29 @@ final class Conclusion {
         if (reply.text("outcome").orElse("").equals("in_doubt")) {
             Log.warning(lease + " is in doubt after status " + status);
         }
-        return HttpForm.answer(reply).map(answer -> Refusals.formatted(answer, route.refusal));
+        boolean isWithheld = hasEarlierFlows && reply.text("outcome").isEmpty(); // No node has held it against them.
+        return HttpForm.answer(reply).or(() -> Optional.of(Refusals.UNAVAILABLE).filter(_ -> isWithheld))
+                .map(answer -> Refusals.formatted(answer, route.refusal));
+    }
+
+    /** Has a node hold a failure's status against the flows of earlier attempts, and release the key in any case. */
+    Optional<Answer> endUnstored(int status) {
+        var members = new HashMap<>(route.members());
+        if (route.outcomes.get(status) != Outcome.RELEASE) {
+            members.remove("outcomes"); // A node stores the refusal of a repeat only if its outcome is stated.
+        }
+        List<Answer.Header> headers = status < 400 ? List.of(new Answer.Header(HttpForm.OUTCOME_HEADER, "in_doubt")) : List.of();
+        Map<String, Object> http = HttpForm.response(status, headers, null);
+        http.put("begun", hasOwnWork());
+
+        Optional<Answer> instead = end(Ending.of(Map.of("context", context, "route", members, "http", http)), status);
+        boolean mustDeliverAgain = instead.isEmpty() && route.webhook != null && status < 300;
+        return mustDeliverAgain ? Optional.of(Refusals.formatted(Refusals.UNAVAILABLE, route.refusal)) : instead;
+    }
+
+    /** Whether the response may go out only after a node has held it against the flows of earlier attempts. */
+    boolean awaitsNode() {
+        return hasEarlierFlows && response.isReplaceable();
     }
 
     /** {@code isAnswered} says whether the client may get a success all the same. */
@@ -132,7 +159,7 @@ final class Conclusion {
     }
 
     private boolean isBeforeHandler() {
-        return progress.stage() == Stage.WAITING && !lease.hasOwnProgress() && !progress.hasClaimed();
+        return progress.stage() == Stage.WAITING && !hasOwnWork();
     }
 
     /** A filter that is not registered for ASYNC misses the handler's own dispatch too, so a success still counts. */
@@ -140,9 +167,13 @@ final class Conclusion {
         return isSuccess() ? origin.isOutside && response.isUntouched() : response.hasForeignStatus() || origin.isOutside;
     }
 
-    /** The checks that come before the work are over once a handler has gone async or has forwarded. */
+    private boolean hasOwnWork() {
+        return lease.hasOwnProgress() || progress.hasClaimed();
+    }
+
+    /** The checks that come before the work are over once a handler has gone async or has forwarded, unless its work is flows. */
     private boolean hasBegun(Origin origin) {
-        return lease.hasOwnProgress() || progress.hasClaimed() || response.wasRestarted() || origin.isAsync || origin.isForwarded;
+        return hasOwnWork() || (!route.hasOnlyFlows && (response.wasRestarted() || origin.isAsync || origin.isForwarded));
     }
 
     private boolean matchedNoRoute(Origin origin) {

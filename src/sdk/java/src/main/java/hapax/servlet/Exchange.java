@@ -42,6 +42,9 @@ final class Exchange implements AsyncListener {
     static final String ATTRIBUTE = Exchange.class.getName();
     static final long HANDLER_TIMEOUT_MS = 600_000;
 
+    /** Stands for the response that outer code will make of a failure. */
+    private static final int POSSIBLE_REFUSAL = 400;
+
     /** A response that was sent while the handler goes on in this thread. */
     private record EarlyAnswer(Thread thread, Ending described, int status) {}
 
@@ -91,6 +94,10 @@ final class Exchange implements AsyncListener {
         return owner == filter;
     }
 
+    boolean hasEarlierFlows() {
+        return flows != null && flows.hasEarlierFlows();
+    }
+
     AsyncContext asyncContext() {
         return request.getAsyncContext();
     }
@@ -120,8 +127,9 @@ final class Exchange implements AsyncListener {
                 finish();
                 return;
             }
-            if (!failsEarlyAnswer(thrown)) {
-                threw(thrown);
+            if (!failsEarlyAnswer(thrown) && threw(thrown) && thrown instanceof Exception && !in.isAsyncStarted()) {
+                Log.error("the handler of " + lease + " failed, and its client got another response", thrown);
+                return;
             }
             throw thrown;
         }
@@ -270,12 +278,17 @@ final class Exchange implements AsyncListener {
         return flows == null || response.isStream() ? Optional.empty() : flows.unfinished();
     }
 
+    /** Whatever the handler has answered must not be replayed. */
+    private Answer endUnfinished(HapaxException unfinished) {
+        Log.warning("a flow of " + lease + " has not ended: " + unfinished.getMessage(), unfinished.getCause());
+        lease.release("a flow of the request has not ended");
+        return Refusals.formatted(Refusals.ofFlow(unfinished.reply()), route.refusal);
+    }
+
     private Optional<Answer> endClaim() {
         HapaxException unfinished = flows == null ? null : flows.unfinished().orElse(null);
-        if (unfinished != null) { // Whatever the handler has answered must not be replayed.
-            Log.warning("a flow of " + lease + " has not ended: " + unfinished.getMessage(), unfinished.getCause());
-            lease.release("a flow of the request has not ended");
-            return Optional.of(Refusals.formatted(Refusals.ofFlow(unfinished.reply()), route.refusal));
+        if (unfinished != null) {
+            return Optional.of(endUnfinished(unfinished));
         }
 
         boolean endsLater = false;
@@ -284,14 +297,18 @@ final class Exchange implements AsyncListener {
             Object reported = response.hasHungUp() ? null : request.getAttribute(RequestDispatcher.ERROR_EXCEPTION);
             Throwable thrown = reported instanceof Throwable it ? it : handled;
             var origin = new Conclusion.Origin(thrown, isOutside, asyncStarts.get() > 0, isForwarded);
-            if (conclusion.endWithoutNode(origin)) {
+            Optional<Runnable> ownEnd = conclusion.endWithoutNode(origin);
+            int status = response.getStatus();
+            if (ownEnd.isPresent() && conclusion.awaitsNode()) {
+                return conclusion.endUnstored(status);
+            } else if (ownEnd.isPresent()) {
+                ownEnd.get().run();
                 return Optional.empty();
             }
 
-            int status = response.getStatus();
             Ending described = conclusion.describe(origin);
             boolean goesOn = handlerThreads.contains(Thread.currentThread());
-            endsLater = status < 400 && (goesOn || outerRollback != null);
+            endsLater = status < 400 && (goesOn || outerRollback != null) && !conclusion.awaitsNode();
             if (!endsLater) {
                 return conclusion.end(described, status);
             }
@@ -323,21 +340,42 @@ final class Exchange implements AsyncListener {
         }
     }
 
-    /** The exception is on its way to the container. */
-    void threw(Throwable thrown) {
+    /** The exception is on its way to the container. Returns whether the client got a response in its place. */
+    boolean threw(Throwable thrown) {
         if (response.isCancelled()) {
             finish();
-        } else if (ended.compareAndSet(false, true)) {
-            conclusion.endFailed(thrown, response.hasBegun(), response.isStream() && conclusion.isSuccess());
-            response.discard();
+            return false;
         }
+        return fail(() -> conclusion.endFailed(thrown, response.hasBegun(), response.isStream() && conclusion.isSuccess()));
     }
 
     void crash(String reason) {
-        if (ended.compareAndSet(false, true)) {
-            conclusion.abandon(reason, response.isStream() && conclusion.isSuccess());
-            response.discard();
+        fail(() -> conclusion.abandon(reason, response.isStream() && conclusion.isSuccess()));
+    }
+
+    /** Ends the claim, and leaves the response to outer code, unless a flow may contradict that. Returns whether one does. */
+    private boolean fail(Runnable ownEnd) {
+        if (!ended.compareAndSet(false, true)) {
+            return false;
         }
+
+        Optional<Answer> instead = unfinishedFlow().filter(_ -> response.isReplaceable()).map(this::endUnfinished);
+        if (instead.isEmpty() && conclusion.awaitsNode()) {
+            instead = conclusion.endUnstored(POSSIBLE_REFUSAL);
+        } else if (instead.isEmpty()) {
+            ownEnd.run();
+        }
+        if (instead.isEmpty()) {
+            response.discard();
+            return false;
+        }
+
+        try {
+            response.replaceAndCommit(instead.get());
+        } catch (IOException e) {
+            Log.warning("the response of " + lease + " did not reach its client: " + e);
+        }
+        return true;
     }
 
     /** The handler may still be running, whatever status the timeout gets. */

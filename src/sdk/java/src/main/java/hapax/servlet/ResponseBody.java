@@ -171,7 +171,8 @@ final class ResponseBody extends ServletOutputStream {
         if (begun == null) {
             begunAt = now;
         }
-        boolean isStream = begun == null ? HeaderValues.hasType(target.getContentType(), "text/event-stream")
+        boolean mayBeOverruled = target.getStatus() >= 400 && exchange.hasEarlierFlows();
+        boolean isStream = begun == null ? !mayBeOverruled && HeaderValues.hasType(target.getContentType(), "text/event-stream")
                 : now - calledAt >= HOLD_MAX_MS && now - begun >= STREAM_PAUSE_MIN_MS;
         if (isStream || coming > Ending.RESULT_BYTES_MAX - buffer.size()) {
             exchange.stream();

@@ -7,14 +7,17 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import hapax.Flow;
 import hapax.InFlightException;
+import hapax.Reply;
 import hapax.UnrecordedException;
 import hapax.Worker;
+import hapax.internal.Lease;
 import hapax.internal.Replies;
 import hapax.internal.RequestFlows;
 import java.io.IOException;
 import java.net.http.HttpResponse;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -89,7 +92,8 @@ class FlowsTest extends InTomcat {
 
     @Test
     void aFlowWhoseEndIsNotRecordedIsUnfinished() {
-        var flows = new RequestFlows(null);
+        var shadow = new Lease(null, null, Map.of(), new Reply(Map.of("token", "0", "lease_left_ms", 0L)), 0);
+        var flows = new RequestFlows(null, shadow);
         assertThrows(UnrecordedException.class, () -> flows.watch(() -> {
             throw new UnrecordedException(Replies.local("unavailable", "no node has answered"), "paid", null);
         }));

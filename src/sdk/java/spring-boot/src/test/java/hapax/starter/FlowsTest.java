@@ -16,6 +16,7 @@ import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse.BodyHandlers;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 import org.junit.jupiter.api.AfterAll;
@@ -25,6 +26,7 @@ import org.junit.jupiter.api.Timeout;
 import org.springframework.boot.WebApplicationType;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
+import org.springframework.http.HttpStatus;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.security.config.annotation.web.builders.HttpSecurity;
 import org.springframework.security.web.SecurityFilterChain;
@@ -33,6 +35,7 @@ import org.springframework.transaction.support.TransactionTemplate;
 import org.springframework.web.bind.annotation.PostMapping;
 import org.springframework.web.bind.annotation.RequestHeader;
 import org.springframework.web.bind.annotation.RestController;
+import org.springframework.web.server.ResponseStatusException;
 
 @Timeout(120)
 class FlowsTest {
@@ -89,7 +92,8 @@ class FlowsTest {
 
         @Bean
         static IdempotencyFilterCustomizer routes() {
-            return filter -> filter.oneCaller().route("/orders", route -> route.onlyFlows(true));
+            return filter -> filter.oneCaller().route("/orders", route -> route.onlyFlows(true))
+                    .route("/checked", route -> route.onlyFlows(true));
         }
 
         @Bean
@@ -101,6 +105,15 @@ class FlowsTest {
         public int order(@RequestHeader("Idempotency-Key") String key) {
             Apps.run("request " + key);
             return flow.execute(key).value();
+        }
+
+        @PostMapping("/checked")
+        public int check(@RequestHeader("Idempotency-Key") String key, @RequestHeader("X-Funds") boolean hasFunds) {
+            if (!hasFunds) {
+                throw new ResponseStatusException(HttpStatus.PAYMENT_REQUIRED);
+            }
+            int paid = flow.execute(key).value();
+            throw new ResponseStatusException(HttpStatus.BAD_GATEWAY, "no receipt for " + paid);
         }
     }
 
@@ -157,6 +170,20 @@ class FlowsTest {
             assertEquals("7", http.send(request, BodyHandlers.ofString()).body());
         }
         assertEquals(2, Apps.runs("request " + key));
+    }
+
+    @Test
+    void aRefusalOfAControllerOrOfItsArgumentsIsHeldAgainstTheFlow() throws IOException, InterruptedException {
+        String port = context.getEnvironment().getProperty("local.server.port");
+        var statuses = new ArrayList<Integer>();
+        try (var http = HttpClient.newHttpClient()) {
+            for (String funds : List.of("true", "false", "invalid", "true", "false", "invalid")) {
+                var request = HttpRequest.newBuilder(URI.create("http://127.0.0.1:" + port + "/checked"))
+                        .headers("Idempotency-Key", key, "X-Funds", funds).POST(HttpRequest.BodyPublishers.noBody()).build();
+                statuses.add(http.send(request, BodyHandlers.discarding()).statusCode());
+            }
+        }
+        assertEquals(List.of(409, 409, 409, 502, 410, 410), statuses);
     }
 
     @Test
