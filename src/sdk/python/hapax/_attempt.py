@@ -18,6 +18,7 @@ from ._doubt import is_due, of_answer
 from ._first_sent import first_sent_members, queued_at_members
 from ._forms import BYTES
 from ._hints import result_hint
+from ._joined import REMEDY, is_of_one_step
 from ._lazy import Finish, Layer, restore
 from ._options import take_options
 from ._rebuild import rebuild
@@ -27,7 +28,6 @@ from ._result import ITERATORS, LAYERS_HEADER, NO_FORM, TAGS_HEADER, TYPES_HEADE
 from ._revisions import revision_members
 from ._run import Executed, Run, T, unpack
 from ._scope import note_claim
-from ._steps import REMEDY, is_of_one_step
 from ._tags import unpack_tag
 from ._text import message
 from ._transactions.writes import Writes

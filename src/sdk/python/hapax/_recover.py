@@ -12,11 +12,11 @@ from ._doubt import Doubt
 from ._forms import BadValueError
 from ._http import native
 from ._http.response import OUTCOME_HEADER, Response
+from ._joined import REMEDY, is_of_one_step
 from ._lazy import Finish, Layer
 from ._options import Hook
 from ._result import ITERATORS, NO_FORM, form_of, headers_of, members_of, success_form, typed_result
 from ._scope import Scope
-from ._steps import REMEDY, is_of_one_step
 from ._text import shown_tenant
 from ._warnings import log_warnings
 from .errors import Answer, HapaxError, NothingHappened, Reject

@@ -9,13 +9,13 @@ from dataclasses import dataclass
 from typing import Any
 
 from .._forms import BYTES
+from .._joined import is_of_one_step
 from .._lazy import Layer, restore
 from .._options import ExceptionFilter, Hook
 from .._rebuild import rebuild
 from .._result import ITERATORS, LAYERS_HEADER, NO_FORM, TAGS_HEADER, form_of, headers_of, members_of, success_form, typed_result
 from .._run import unpack
 from .._scope import Scope
-from .._steps import is_of_one_step
 from .._tags import Tag, tag_of, unpack_tag
 from .._text import message
 from ..errors import Answer, NothingHappened, Reject, Rejected, TryAgain

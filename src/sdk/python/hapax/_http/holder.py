@@ -10,9 +10,9 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from .._clock import now
+from .._joined import is_of_one_step
 from .._run import Run
 from .._scope import RequestScope
-from .._steps import is_of_one_step
 from .._text import message, shown_tenant
 from .._turn import take_seat
 from ..errors import HapaxError, NothingHappened, Unavailable
