@@ -37,6 +37,8 @@
 mod arguments;
 mod attempt;
 mod call;
+#[cfg(feature = "tower")]
+pub(crate) mod called;
 pub(crate) mod crash_points;
 mod error;
 mod failure;

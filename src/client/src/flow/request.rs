@@ -3,9 +3,9 @@
 //! Contract: a flow counts as unfinished from its call until it has ended or is known not to have begun. A call that is
 //! made in a task that the handler spawns is not seen.
 
+use super::called::{CalledFlows, Overruled};
 use super::error::FlowError;
 use crate::execute::{Execution, HoldError};
-use crate::http_rules::request_flows::{CalledFlows, Overruled};
 use futures_util::TryFutureExt as _;
 use hapax_core::{Address, ErrorCode, Fingerprint, Invalid, LogTime, Operation, Refusal};
 use parking_lot::Mutex;

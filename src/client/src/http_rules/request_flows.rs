@@ -1,66 +1,22 @@
-//! The flows that a request has called in any of its attempts, and what its client hears of them.
+//! What the client of a request hears of the flows that the request has called in any of its attempts.
 //!
-//! Contract: the request's checkpoint names a flow before that is claimed. So a retry's response is held against the flow
-//! although its handler answers without calling it, as after a check that the flow's own effect makes fail.
+//! Contract: a retry's response is held against those flows although its handler answers without calling them, as after a
+//! check that a flow's own effect makes fail.
 
 use super::calls::{Calls, look_up};
 use super::problem::Problem;
 use super::route::Judged;
 use crate::execute::Ending;
-use hapax_core::limits::CHECKPOINT_BYTES;
-use hapax_core::{Address, Blob, OutcomeClass, StateKind, View};
+use crate::flow::called::{CalledFlows, Overruled};
+use hapax_core::{OutcomeClass, StateKind, View};
 use http::StatusCode;
-use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// What the application must hear of [`Overruled::Ran`].
 pub(crate) const REFUSED_AFTER_FLOW: &str = "a retry got 410 because the handler refused it without calling its flow, which has \
     ended: move the handler's checks into the flow";
 
-/// The checkpoint of a request. Every SDK writes it, and [the core](hapax_core::flow::names_flows) knows its beginning.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct CalledFlows {
-    /// Tenant, operation and the key in hex, with spaces between them.
-    hapax_flows: Vec<String>,
-}
-
-/// Why the client of a request must not get its handler's response.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Overruled {
-    /// It may ask again after this time.
-    InFlight(Duration),
-    InDoubt,
-    Mismatch,
-    Unavailable,
-    /// A refusal would hide that the flow has had its effects.
-    Ran,
-}
-
 impl CalledFlows {
-    /// Those in a grant's checkpoint; none in any other.
-    pub(crate) fn of(checkpoint: Option<&Blob>) -> Self {
-        checkpoint.and_then(|it| serde_json::from_slice(it.as_slice()).ok()).unwrap_or_default()
-    }
-
-    /// With one more flow; `None` if it is among them. The oldest ones make room.
-    pub(crate) fn with(&self, flow: &Address) -> Option<Self> {
-        let entry = format!("{} {} {}", flow.tenant(), flow.operation(), hex::encode(flow.key()));
-        if self.hapax_flows.contains(&entry) {
-            return None;
-        }
-
-        let mut more = self.clone();
-        more.hapax_flows.push(entry);
-        while more.to_bytes().len() > CHECKPOINT_BYTES {
-            more.hapax_flows.remove(0);
-        }
-        Some(more)
-    }
-
-    pub(crate) fn to_bytes(&self) -> Vec<u8> {
-        serde_json::to_vec(self).expect("strings have a JSON form")
-    }
-
     /// Why these flows of earlier attempts do not let a response stand.
     pub(crate) async fn overrule(&self, calls: &impl Calls, told: Told) -> Option<Overruled> {
         if told == Told::TryAgain {
@@ -68,7 +24,7 @@ impl CalledFlows {
         }
 
         let mut has_run = false;
-        for address in self.hapax_flows.iter().filter_map(|entry| address_of(entry)) {
+        for address in self.addresses() {
             match look_up(calls, &address).await.map_or(Some(Overruled::Unavailable), |view| of_flow(&view)) {
                 Some(Overruled::Ran) => has_run = true,
                 Some(unended) => return Some(unended),
@@ -97,12 +53,6 @@ impl Told {
             _ => Self::Other,
         }
     }
-}
-
-fn address_of(entry: &str) -> Option<Address> {
-    let (tenant, rest) = entry.split_once(' ')?;
-    let (operation, key) = rest.split_once(' ')?;
-    crate::address(tenant, operation, hex::decode(key).ok()?).ok()
 }
 
 /// A caller without the role to see the detail gets the more careful answer.
@@ -157,22 +107,5 @@ impl Overruled {
             )
             .with("result_kept", false),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_checkpoint_names_each_flow_once_and_as_many_as_fit() {
-        let flow = |n: u8| crate::address("acme/m-1", "pay", [n; 255]).unwrap();
-        let called = (1..=20).fold(CalledFlows::default(), |called, n| called.with(&flow(n)).unwrap());
-        assert_eq!(called.with(&flow(20)), None);
-
-        let checkpoint = Blob::from(called.to_bytes());
-        assert!(hapax_core::flow::names_flows(&checkpoint));
-        let named = CalledFlows::of(Some(&checkpoint)).hapax_flows;
-        assert!(named.iter().filter_map(|entry| address_of(entry)).eq((14..=20).map(flow)));
     }
 }
