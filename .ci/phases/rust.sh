@@ -22,6 +22,7 @@ phase_slow() {
 phase_long() {
     need_node_tools
     need promtool prometheus
+    need_from_conda weed 'seaweedfs>=4.18'
     cargo test --locked --no-fail-fast "${quick_targets[@]}" --tests -- --ignored long:: --test-threads 2
 }
 

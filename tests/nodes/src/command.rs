@@ -23,6 +23,7 @@ pub struct Hapax {
     program: PathBuf,
     seeds: String,
     security_dir: Option<PathBuf>,
+    variables: Vec<(String, String)>,
 }
 
 /// How a command ended and what it wrote.
@@ -70,13 +71,25 @@ impl Hapax {
     /// For a cluster of these nodes.
     #[must_use]
     pub fn new(program: &Path, seeds: &str) -> Self {
-        Self { program: program.to_owned(), seeds: seeds.to_owned(), security_dir: None }
+        Self {
+            program: program.to_owned(),
+            seeds: seeds.to_owned(),
+            security_dir: None,
+            variables: Vec::new(),
+        }
     }
 
     /// The same with a certificate.
     #[must_use]
     pub fn with_certificate(&self, dir: &Path) -> Self {
         Self { security_dir: Some(dir.to_owned()), ..self.clone() }
+    }
+
+    /// The same with this variable in its environment.
+    #[must_use]
+    pub fn with_variable(mut self, name: &str, value: &str) -> Self {
+        self.variables.push((name.to_owned(), value.to_owned()));
+        self
     }
 
     /// A command ready to run, with an environment of its own.
@@ -88,7 +101,7 @@ impl Hapax {
                 command.env_remove(name);
             }
         }
-        command.env("HAPAX_CLUSTER", &self.seeds).args(arguments);
+        command.env("HAPAX_CLUSTER", &self.seeds).envs(self.variables.clone()).args(arguments);
         if let Some(dir) = &self.security_dir {
             command.env("HAPAX_SECURITY_DIR", dir);
         }

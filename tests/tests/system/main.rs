@@ -3,6 +3,7 @@
 mod all_nodes_killed;
 mod audited;
 mod backup;
+mod backup_encrypted;
 mod bad_input;
 mod bad_machines;
 mod changing_certificates;

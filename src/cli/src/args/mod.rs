@@ -1,11 +1,13 @@
 //! Arguments shared by all commands: global options, and the record to act on.
 
+mod backup;
 mod first_sent;
 pub(crate) mod input;
 pub(crate) mod named_tenant;
 pub(crate) mod paste;
 mod revision;
 
+pub(crate) use backup::IdentityArgs;
 pub(crate) use first_sent::FirstSentArgs;
 pub(crate) use revision::RevisionArgs;
 

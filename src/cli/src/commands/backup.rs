@@ -7,10 +7,11 @@ use crate::render::Screen;
 use crate::render::progress::shard_bar;
 use crate::session::Session;
 use crate::survey::Survey;
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, anyhow, bail, ensure};
+use bytes::Bytes;
 use clap::Args;
 use futures_util::StreamExt as _;
-use futures_util::stream::{FuturesUnordered, iter};
+use futures_util::stream::{FuturesUnordered, iter, poll_fn};
 use hapax_client::admin::{AdminReply, AdminRequest};
 use hapax_client::{Client, ErrorCode};
 use hapax_core::regions::Prefix;
@@ -19,60 +20,73 @@ use hapax_core::split::Slice;
 use hapax_core::{ClockLag, LogTime, WallTime};
 use hapax_server::backup::clock_lags::ClockLags;
 use hapax_server::backup::parallel::SHARDS_AT_ONCE;
-use hapax_server::backup::{Backup, Origin, ShardFile, series};
+use hapax_server::backup::{NewBackup, Origin, Place, PublicKeys, ShardFile, series};
 use hapax_server::text::times::utc;
 use indicatif::{HumanBytes, ProgressBar};
 use std::cell::Cell;
 use std::collections::VecDeque;
-use std::fs::File;
-use std::io::Write as _;
-use std::path::PathBuf;
+use std::ffi::OsString;
+use std::io;
 use std::time::Duration;
+use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
+use tokio_util::io::{StreamReader, SyncIoBridge};
 
 /// The pause after no replica could export a shard.
 const EXPORT_BACKOFF: Duration = Duration::from_millis(250);
 /// Rounds over a shard's replicas that are made even if they take longer than the timeout.
 const ROUNDS_MIN: u32 = 3;
+/// The parts of an export that may wait for its file.
+const PARTS_QUEUED: usize = 4;
 
 /// Save all records and policies of a running cluster
 ///
 /// The backup has everything that was acknowledged before it began; in the standby of a route, as far as the copy has come.
-/// The cluster keeps serving. With TLS it needs the role reader for `*`. The files contain every result, and are not encrypted.
+/// The cluster keeps serving. With TLS it needs the role reader for `*`. The files contain every result. A bucket's endpoint and
+/// credentials come from the environment.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Examples:
   hapax backup /backups/monday
   hapax backup /backups --keep 7
+  hapax backup s3://bucket/hapax --keep 7 --encrypt-to \"$(cat public-key.txt)\"
   hapax verify-data /backups/monday
   hapax restore /backups/monday --config node-1.toml")]
 pub(super) struct BackupArgs {
-    /// Write the backup to this new or empty directory on this machine
-    dir: PathBuf,
-    /// Write to a new directory below DIR that is named by the time; then delete the oldest of those, so that this many are left
+    /// Write the backup to this new or empty directory, or below a URL that begins with s3://, gs:// or az://
+    place: OsString,
+    /// Write to a new directory below PLACE that is named by the time; then delete the oldest of those, so that this many are left
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
     keep: Option<u32>,
+    /// Encrypt the files to this public key, which `age-keygen` prints; may be repeated
+    #[arg(long, value_name = "KEY")]
+    encrypt_to: Vec<String>,
+    /// Write to a URL without encryption, so that all who can read the bucket can read every result
+    #[arg(long, conflicts_with = "encrypt_to")]
+    unencrypted: bool,
 }
 
 impl BackupArgs {
     /// Takes the backup, and deletes those that it replaces.
     pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
+        let given = Place::parse(&self.place)?;
+        let keys = self.keys(&given)?;
         let session = Session::open(globals, screen).await?;
         let began_ms = session.wall_ms();
         // From all nodes: one that is cut off may have old policies.
         let map = Survey::take(session.client()).await?.map;
         let founding = session.founding().await?;
         let mut copies = Copies::before(&session, &Prefix::ALL, began_ms).await;
-        let say = |what: &str, dirs: &[PathBuf]| {
-            dirs.iter().try_for_each(|it| screen.err(&format!("{what} {}\n", it.display())))
+        let say = |what: &str, places: &[Place]| {
+            places.iter().try_for_each(|it| screen.err(&format!("{what} {it}\n")))
         };
         // First, since they may be what fills the disk.
-        if self.keep.is_some() && self.dir.exists() {
-            say("deleted the incomplete", &series::delete_abandoned(&self.dir, began_ms)?)?;
+        if self.keep.is_some() {
+            say("deleted the incomplete", &series::delete_abandoned(&given, began_ms)?)?;
         }
-        let dir = if self.keep.is_some() { self.dir.join(series::name(began_ms)) } else { self.dir.clone() };
-        let backup = Backup::create(&dir)?;
+        let place = if self.keep.is_some() { given.join(&series::name(began_ms)) } else { given.clone() };
+        let backup = NewBackup::begin(place.clone(), keys)?;
         let slices: VecDeque<Slice> = map.slices().collect();
         let count = u32::try_from(slices.len())?;
         let others =
@@ -86,8 +100,8 @@ impl BackupArgs {
         };
         let shards = match saving.save_all(session.client(), others.collect(), slices, screen).await {
             Ok(shards) => shards,
-            Err(error) if self.keep.is_some() && std::fs::remove_dir_all(&dir).is_ok() => return Err(error),
-            Err(error) => bail!("{} is incomplete: {error:#}", dir.display()),
+            Err(error) if self.keep.is_some() && place.delete_all().is_ok() => return Err(error),
+            Err(error) => bail!("{place} is incomplete: {error:#}"),
         };
         let held = held(&session, &shards, map.founded_shards()).await;
         let lags = ClockLags {
@@ -106,7 +120,7 @@ impl BackupArgs {
             )
             .context("cannot write the manifest")?;
         let bytes = manifest.bytes();
-        let saved = format!("saved {} records ({bytes} bytes) in {}", manifest.records(), dir.display());
+        let saved = format!("saved {} records ({bytes} bytes) in {place}", manifest.records());
         copies.check_whole().with_context(|| format!("{saved}, and deleted no other backup"))?;
 
         let shortfalls = copies.shortfalls();
@@ -116,11 +130,22 @@ impl BackupArgs {
         screen.warn(&shortfalls)?;
         screen.warn(&held.iter().filter_map(Held::warning).collect::<Vec<_>>())?;
         if let Some(keep) = self.keep.filter(|_| copies.are_known()) {
-            let pruned = series::prune(&self.dir, began_ms, keep).context("the new backup is complete")?;
+            let pruned = series::prune(&given, began_ms, keep).context("the new backup is complete")?;
             say("deleted", &pruned.deleted)?;
             say("left for you to delete, since it may have records that this backup lacks:", &pruned.spared)?;
         }
         Ok(Exit::Ok)
+    }
+
+    fn keys(&self, place: &Place) -> anyhow::Result<Option<PublicKeys>> {
+        if !self.encrypt_to.is_empty() {
+            return PublicKeys::parse(&self.encrypt_to).context("--encrypt-to").map(Some);
+        }
+        ensure!(
+            self.unencrypted || matches!(place, Place::Directory(_)),
+            "a backup has every result: give --encrypt-to the public key that `age-keygen -o key.txt` prints, or add --unencrypted"
+        );
+        Ok(None)
     }
 }
 
@@ -158,7 +183,7 @@ async fn held(session: &Session, shards: &[ShardFile], founded: u32) -> Vec<Held
 
 /// The shards of a backup, while they are saved.
 struct Saving<'a> {
-    backup: &'a Backup,
+    backup: &'a NewBackup,
     /// How many shards the cluster was founded with.
     founded: u32,
     /// How long a shard may be without a leader that answers.
@@ -220,7 +245,7 @@ impl Saving<'_> {
             let mut reasons = Vec::new();
             for addr in replicas(client, shard) {
                 match self.download(client, &addr, slice).await {
-                    Ok(file) => return self.sync_and_verify(file, shard).await,
+                    Ok(file) => return Ok(file),
                     Err(error) if is_temporary(&error) => reasons.push(format!("{addr}: {error}")),
                     Err(error) => return Err(error),
                 }
@@ -236,27 +261,29 @@ impl Saving<'_> {
         }
     }
 
-    async fn download(&self, client: &Client, addr: &str, slice: Slice) -> anyhow::Result<File> {
-        let mut file = self.backup.create_shard(slice.shard())?;
-
+    async fn download(&self, client: &Client, addr: &str, slice: Slice) -> anyhow::Result<ShardFile> {
         let mut reply = client.admin(addr, AdminRequest::Export(slice.to_number())).await?;
-        while let AdminReply::Part(part) = reply {
-            file.write_all(part.as_slice())?;
-            self.bytes.set(self.bytes.get() + part.as_slice().len() as u64);
-            self.bar.set_message(format!("{} received", HumanBytes(self.bytes.get())));
-            reply = client.admin(addr, AdminRequest::NextPart).await?;
-        }
-        Ok(file)
-    }
 
-    /// On another thread: the other exports would time out meanwhile.
-    async fn sync_and_verify(&self, file: File, shard: u32) -> anyhow::Result<ShardFile> {
+        // On another thread: the other exports would time out while this one waits for its file.
+        let (parts, mut received) = mpsc::channel::<io::Result<Bytes>>(PARTS_QUEUED);
+        let export = SyncIoBridge::new(StreamReader::new(poll_fn(move |task| received.poll_recv(task))));
         let backup = self.backup.clone();
-        spawn_blocking(move || {
-            file.sync_all()?;
-            backup.read_shard(shard)
-        })
-        .await?
+        let saved = spawn_blocking(move || backup.save_shard(slice.shard(), export));
+
+        let passing = async move {
+            while let AdminReply::Part(part) = reply {
+                self.bytes.set(self.bytes.get() + part.as_slice().len() as u64);
+                self.bar.set_message(format!("{} received", HumanBytes(self.bytes.get())));
+                if parts.send(Ok(part.into_bytes())).await.is_err() {
+                    break;
+                }
+                reply = client.admin(addr, AdminRequest::NextPart).await?;
+            }
+            anyhow::Ok(())
+        };
+        // The file of this try is closed before the next one begins.
+        let (passed, saved) = (passing.await, saved.await?);
+        passed.and(saved)
     }
 }
 

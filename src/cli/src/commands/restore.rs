@@ -2,6 +2,7 @@
 
 use super::gap;
 use super::server::{layers, refuse, setting};
+use crate::args::IdentityArgs;
 use crate::exit::Exit;
 use crate::probe;
 use crate::render::Screen;
@@ -12,7 +13,7 @@ use futures_util::future::join_all;
 use hapax_core::{Token, WallTime};
 use hapax_raft::log_time::stamp::JUMP_MAX_MS;
 use hapax_server::backup::parallel::SHARDS_AT_ONCE;
-use hapax_server::backup::{Backup, Manifest};
+use hapax_server::backup::{Manifest, Place};
 use hapax_server::config::{self, Flag};
 use hapax_server::node::{Restore, RestoreProgress, World};
 use hapax_server::text::times::{span, utc};
@@ -20,6 +21,7 @@ use hapax_wire::map::Map;
 use indicatif::ProgressBar;
 use serde_json::json;
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 /// How far this machine's clock may be behind that of the backup, ms.
@@ -40,8 +42,10 @@ Examples:
   hapax server --config /etc/hapax/node-1.toml
   hapax init --cluster node-1:7401,node-2:7401,node-3:7401")]
 pub(super) struct RestoreArgs {
-    /// Restore from this directory, which `hapax backup` wrote
-    dir: PathBuf,
+    /// Restore from this directory or URL, which `hapax backup` wrote
+    place: OsString,
+    #[command(flatten)]
+    identity: IdentityArgs,
     /// Read the new node's configuration from this TOML file
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
@@ -65,8 +69,7 @@ impl RestoreArgs {
             Err(error) => return refuse(screen, &error),
         };
         hapax_host::files::hide_new_files();
-        let backup = Backup::at(&self.dir);
-        let (manifest, map) = backup.open()?;
+        let (backup, manifest, map) = self.identity.open(&Place::parse(&self.place)?)?;
         let now = WallTime(world.env.clock.wall_ms());
         if !self.trust_clock {
             check_clock(&manifest, now)?;

@@ -3,6 +3,7 @@
 //! Contract: nothing in the directory changes. Opening a log or an engine repairs what a crash left and quarantines what is
 //! damaged, so a data directory is checked on a copy, by the same code that a node starts with.
 
+use crate::args::IdentityArgs;
 use crate::exit::Exit;
 use crate::render::Screen;
 use anyhow::{Context as _, ensure};
@@ -10,13 +11,14 @@ use clap::Args;
 use hapax_cluster::backup::verify::{self, Verified};
 use hapax_core::shard_name;
 use hapax_raft::base::own_replicas::Placement;
-use hapax_server::backup::Backup;
+use hapax_server::backup::{Place, is_store_failure};
 use hapax_store::disk::{Disk, RealDisk};
 use hapax_store::identity;
 use hapax_store::log::{Log, LogConfig};
 use hapax_store::records::{EngineConfig, EngineKind, RecordConfig, RecordStore};
 use hapax_wire::ids::NodeId;
 use serde_json::{Value, json};
+use std::ffi::OsString;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -32,8 +34,10 @@ Examples:
   hapax verify-data /backups/monday
   hapax verify-data /var/lib/hapax --scratch /var/tmp")]
 pub(super) struct VerifyDataArgs {
-    /// Check this backup or data directory
-    dir: PathBuf,
+    /// Check this data directory, or the backup in this directory or at this URL
+    place: OsString,
+    #[command(flatten)]
+    identity: IdentityArgs,
     /// Make the copy of a data directory here; default: the system's temporary directory
     #[arg(long, value_name = "DIR")]
     scratch: Option<PathBuf>,
@@ -70,18 +74,24 @@ impl Report {
 impl VerifyDataArgs {
     /// Checks the directory; blocks.
     pub(super) fn run(&self, screen: Screen) -> anyhow::Result<Exit> {
-        ensure!(self.dir.is_dir(), "{} is not a directory", self.dir.display());
+        let place = Place::parse(&self.place)?;
+        let dir = if let Place::Directory(dir) = &place { Some(dir) } else { None };
+        ensure!(dir.is_none_or(|dir| dir.is_dir()), "{place} is not a directory");
+        let data_dir =
+            dir.filter(|dir| ["identity", "log", "records"].iter().any(|name| dir.join(name).exists()));
+
         let mut report = Report { screen, shards: Vec::new(), damaged: 0 };
-        let advice = if ["identity", "log", "records"].iter().any(|name| self.dir.join(name).exists()) {
-            self.data_dir(&mut report)?;
+        let advice = if let Some(dir) = data_dir {
+            self.data_dir(dir, &mut report)?;
             "a node replaces them from other replicas, if there are any; see docs/runbooks/damaged-records.md"
         } else {
-            let backup = Backup::at(&self.dir);
-            for file in backup.open()?.0.shards {
-                report.add(
-                    file.shard,
-                    backup.verify(&file).map(|()| Verified { records: file.records, entries: 0 }),
-                )?;
+            let (backup, manifest, _) = self.identity.open(&place)?;
+            for file in manifest.shards {
+                match backup.verify(&file, drop) {
+                    Err(error) if is_store_failure(&error) => return Err(error),
+                    found => report
+                        .add(file.shard, found.map(|()| Verified { records: file.records, entries: 0 }))?,
+                }
             }
             "this backup cannot be restored"
         };
@@ -95,11 +105,11 @@ impl VerifyDataArgs {
         Ok(if report.damaged == 0 { Exit::Ok } else { Exit::Error })
     }
 
-    fn data_dir(&self, report: &mut Report) -> anyhow::Result<()> {
+    fn data_dir(&self, data_dir: &Path, report: &mut Report) -> anyhow::Result<()> {
         let disk: Arc<dyn Disk> = Arc::new(RealDisk);
-        let identity = identity::read(&RealDisk, &self.dir)?.context("the file `identity` is missing")?;
-        let map = verify::map(&RealDisk, &self.dir)?;
-        let copy = self.copy(report.screen)?;
+        let identity = identity::read(&RealDisk, data_dir)?.context("the file `identity` is missing")?;
+        let map = verify::map(&RealDisk, data_dir)?;
+        let copy = self.copy(data_dir, report.screen)?;
         let (log, _writer) = Log::open(Arc::clone(&disk), &copy.path().join("log"), LogConfig::default())
             .context("the log")?;
         ensure!(!log.is_new(), "the log is empty");
@@ -124,17 +134,17 @@ impl VerifyDataArgs {
         Ok(())
     }
 
-    fn copy(&self, screen: Screen) -> anyhow::Result<tempfile::TempDir> {
+    fn copy(&self, data_dir: &Path, screen: Screen) -> anyhow::Result<tempfile::TempDir> {
         // Opened for reading only: the directory may be a read-only snapshot.
-        let lock = fs::File::open(self.dir.join("lock")).ok();
+        let lock = fs::File::open(data_dir.join("lock")).ok();
         let is_free = lock.as_ref().is_none_or(|lock| lock.try_lock_shared().is_ok());
-        ensure!(is_free, "a node is running in {}: stop it first", self.dir.display());
+        ensure!(is_free, "a node is running in {}: stop it first", data_dir.display());
         let scratch = self.scratch.clone().unwrap_or_else(std::env::temp_dir);
         let failed = || {
             format!("cannot copy the directory to {} (--scratch names another directory)", scratch.display())
         };
         ensure!(
-            !scratch.canonicalize().with_context(failed)?.starts_with(self.dir.canonicalize()?),
+            !scratch.canonicalize().with_context(failed)?.starts_with(data_dir.canonicalize()?),
             "--scratch is inside the data directory"
         );
         let private = fs::Permissions::from_mode(0o700);
@@ -145,8 +155,8 @@ impl VerifyDataArgs {
             .with_context(failed)?;
         screen.err(&format!("copying to {}\n", copy.path().display()))?;
         for name in ["log", "records"] {
-            ensure!(self.dir.join(name).is_dir(), "the directory `{name}` is missing");
-            copy_tree(&self.dir.join(name), &copy.path().join(name)).with_context(failed)?;
+            ensure!(data_dir.join(name).is_dir(), "the directory `{name}` is missing");
+            copy_tree(&data_dir.join(name), &copy.path().join(name)).with_context(failed)?;
         }
         Ok(copy)
     }

@@ -2,14 +2,31 @@
 
 use super::clock_lags::ClockLags;
 use super::routes::RouteCopy;
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use hapax_core::WallTime;
 use hapax_core::split::Slice;
 use serde::{Deserialize, Serialize};
 
-/// The format of a backup in which a shard has split. Earlier releases read only the other one.
-const FORMAT: u32 = 2;
 const FORMAT_UNSPLIT: u32 = 1;
+/// A shard has split.
+const FORMAT_SPLIT: u32 = 2;
+/// The file has only an [outline](super::Outline). The manifest, in one of the other formats, is encrypted.
+pub(super) const FORMAT_ENCRYPTED: u32 = 3;
+
+/// Whether this `manifest.json` is that of an encrypted backup. An unknown format is an error.
+pub(super) fn is_of_encrypted(text: &[u8]) -> anyhow::Result<bool> {
+    #[derive(Deserialize)]
+    struct Head {
+        format: u32,
+    }
+
+    let Head { format } = serde_json::from_slice(text).context(super::MANIFEST)?;
+    ensure!(
+        (FORMAT_UNSPLIT..=FORMAT_ENCRYPTED).contains(&format),
+        "the backup has format {format}; this program reads {FORMAT_ENCRYPTED}"
+    );
+    Ok(format == FORMAT_ENCRYPTED)
+}
 
 /// The contents of a complete backup.
 #[derive(Debug, Deserialize, Serialize)]
@@ -38,16 +55,7 @@ pub struct Manifest {
 impl Manifest {
     /// The oldest format that can describe these files.
     pub(super) fn format_for(shards: &[ShardFile]) -> u32 {
-        if shards.iter().any(|file| file.modulus.is_some()) { FORMAT } else { FORMAT_UNSPLIT }
-    }
-
-    pub(super) fn check_format(&self) -> anyhow::Result<()> {
-        let format = self.format;
-        ensure!(
-            (FORMAT_UNSPLIT..=FORMAT).contains(&format),
-            "the backup has format {format}; this program reads {FORMAT}"
-        );
-        Ok(())
+        if shards.iter().any(|file| file.modulus.is_some()) { FORMAT_SPLIT } else { FORMAT_UNSPLIT }
     }
 
     /// The number of records in all shards.

@@ -10,7 +10,7 @@ use super::World;
 use super::health::NodeHealth;
 use super::storage::Storage;
 use crate::backup::parallel::run_all;
-use crate::backup::{Backup, Manifest, ShardFile, is_empty};
+use crate::backup::{Backup, Manifest, Place, ShardFile};
 use crate::config::{Config, Engine};
 use anyhow::{Context as _, ensure};
 use hapax_core::regions::Losses;
@@ -81,7 +81,7 @@ impl Restore<'_> {
         progress.say(&format!("verifying {} records", self.manifest.records()));
         let verify = self.manifest.shards.iter().cloned().map(|file| {
             let (backup, progress) = (self.backup.clone(), progress.clone());
-            async move { blocking(|| backup.verify_with(&file, |bytes| progress.advance(bytes))) }
+            async move { blocking(|| backup.verify(&file, |bytes| progress.advance(bytes))) }
         });
         run_all(verify, drop).await?;
         let health = NodeHealth::new("restoring", Arc::clone(&world.disk), config, None);
@@ -143,7 +143,7 @@ impl Restore<'_> {
             "cluster.protocol_version: a restored cluster has a gap, which earlier versions do not know; remove this setting"
         );
         ensure!(
-            is_empty(dir)?,
+            Place::from(dir.as_path()).is_empty()?,
             "node.data_dir: {} is not empty; a restore never overwrites data",
             dir.display()
         );
@@ -172,7 +172,8 @@ impl Restore<'_> {
             let mut writer = writer.with_context(|| format!("shard {} exists already", shard_name(shard)))?;
             if shard != META_SHARD {
                 let (slice, source) = slice.zip(source).context("the backup has no file with these keys")?;
-                let chunks = backup.chunks(source.shard(), move |bytes| progress.advance(bytes))?;
+                let chunks =
+                    blocking(|| backup.chunks(source.shard(), move |bytes| progress.advance(bytes)))?;
                 if slice.modulus() == founded {
                     writer.copy(chunks).await?;
                     writer.set_split(ShardSplit::default());

@@ -8,8 +8,7 @@ use hapax_cluster::backup::export::Export;
 use hapax_cluster::node::Node;
 use hapax_core::WallTime;
 use hapax_core::split::Slice;
-use hapax_server::backup::Origin;
-use hapax_server::backup::{Backup, Manifest};
+use hapax_server::backup::{Backup, NewBackup, Origin};
 use hapax_server::config::Config;
 use hapax_server::node::{Restore, RestoreProgress};
 use hapax_wire::ClusterId;
@@ -17,7 +16,6 @@ use hapax_wire::client::admin::AdminReply;
 use hapax_wire::map::Map;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::io::Write as _;
 use std::sync::Arc;
 use tempfile::TempDir;
 
@@ -28,8 +26,6 @@ pub struct Exports(Arc<Mutex<BTreeMap<u32, Vec<u8>>>>);
 /// A whole backup.
 pub struct Taken {
     dir: TempDir,
-    manifest: Manifest,
-    map: Map,
 }
 
 impl Exports {
@@ -52,22 +48,21 @@ impl Exports {
     /// Writes them. The backup names another cluster, so the restored one can keep the id that the other regions know.
     pub fn write(&self, map: &Map) -> Result<Taken> {
         let dir = tempfile::tempdir()?;
-        let backup = Backup::at(dir.path());
+        let backup = NewBackup::begin(dir.path().into(), None)?;
         let mut files = Vec::new();
         for (shard, bytes) in &*self.0.lock() {
-            backup.create_shard(*shard)?.write_all(bytes)?;
-            files.push(backup.read_shard(*shard)?);
+            files.push(backup.save_shard(*shard, bytes.as_slice())?);
         }
 
         let map = Map { cluster: ClusterId([0xff; 16]), ..map.clone() };
-        let manifest = backup.finish(
+        backup.finish(
             Origin { map: &map, founding: None, client_addrs: Vec::new() },
             0,
             files,
             Vec::new(),
             Default::default(),
         )?;
-        Ok(Taken { dir, manifest, map })
+        Ok(Taken { dir })
     }
 }
 
@@ -94,11 +89,11 @@ pub async fn restore_and_run(
     machine: Arc<Machine>,
     config: Config,
 ) -> turmoil::Result {
-    if let Some(Taken { dir, manifest, map }) = backup {
+    if let Some(Taken { dir }) = backup {
+        let (backup, manifest, map) = Backup::open(&dir.path().into(), None)?;
         let (world, _) = machine.begin();
         let now = WallTime(world.env.clock.wall_ms());
-        let restore =
-            Restore { backup: &Backup::at(dir.path()), manifest: &manifest, map: &map, epoch: 0, now };
+        let restore = Restore { backup: &backup, manifest: &manifest, map: &map, epoch: 0, now };
         Box::pin(restore.run(&config, &world, Unseen)).await.context("the restore fails")?;
     }
     host::run(machine, config).await

@@ -25,6 +25,7 @@ use hapax_server::text::values;
 use hapax_tls::{Credentials, Directory, Kind};
 use hapax_wire::ClusterId;
 use serde_json::json;
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -49,9 +50,9 @@ pub(super) struct DoctorArgs {
     /// Do not contact the cluster
     #[arg(long)]
     no_cluster: bool,
-    /// Look for the last backup in this directory, and in those directly below it
-    #[arg(long, value_name = "DIR")]
-    backups: Option<PathBuf>,
+    /// Look for the last backup in this directory or at this URL, and directly below it
+    #[arg(long, value_name = "PLACE")]
+    backups: Option<OsString>,
     /// Fail if the last backup is older than this
     #[arg(long, value_name = "SPAN", default_value = "25h", value_parser = values::duration)]
     backup_age: Duration,
