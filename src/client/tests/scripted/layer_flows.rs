@@ -133,7 +133,7 @@ async fn fails_once(mut run: Run, _: String) -> Result<(), Failure> {
 /// The statuses of three requests, the second of which the handler answers without calling its flow.
 async fn with_early_answer(early: StatusCode, bodies: [&str; 3], finishes_between: bool) -> Vec<u16> {
     let client = Cluster::new().client().await;
-    let flow = client.flow("acme", "pay", fails_once).unwrap();
+    let flow = client.flow("acme", "pay", fails_once).expect("valid");
     let (of_handler, calls) = (flow.clone(), Arc::new(AtomicU32::new(0)));
     // A check without an effect, such as of the balance that the flow has just lowered.
     let handler = post(move |order: String| async move {
@@ -148,7 +148,7 @@ async fn with_early_answer(early: StatusCode, bodies: [&str; 3], finishes_betwee
     for body in bodies {
         statuses.push(status(&handler, &layer, body).await);
         if finishes_between {
-            flow.execute("order-1", &body.to_owned()).await.unwrap();
+            flow.execute("order-1", &body.to_owned()).await.expect("it ends");
         }
     }
     statuses
