@@ -15,6 +15,7 @@ const { noteClaim } = require("./inner-claims.cjs");
 const { parse } = require("./json.cjs");
 const { warnOnce } = require("./log.cjs");
 const { checkDuration, demand } = require("./options.cjs");
+const { Ranks } = require("./ranks.cjs");
 const { check, secure } = require("./secure.cjs");
 const { chooseTrace } = require("./trace.cjs");
 const { HapaxError, InDoubt, InFlight, LostLease, Mismatch, RevisionConflict, Spent, Superseded, Unavailable } = require("./errors.cjs");
@@ -62,6 +63,7 @@ class Calls {
   #failover;
   /** Of each node, `host:port` as a hint names it. */
   #addresses;
+  #ranks = new Ranks();
   #send;
   #traceSource;
 
@@ -197,7 +199,10 @@ class Calls {
    * @param {string | null} traceparent @returns {Promise<Reply>}
    */
   async #request(node, path, body, signal, traceparent) {
-    const { status, text, leader } = await this.#send(this._nodes[node] + path, body, signal, headersOf(traceparent));
+    const headers = headersOf(traceparent, this.#ranks.header);
+    const { status, text, leader, rank } = await this.#send(this._nodes[node] + path, body, signal, headers);
+    if (rank) this.#ranks.note(rank);
+
     const named = leader ? this.#addresses.indexOf(leader.toLowerCase()) : -1;
     return { status, answer: text.startsWith("{") ? parse(text) : {}, leader: named < 0 ? undefined : named };
   }
@@ -211,13 +216,19 @@ function checkNames(options) {
   if (unknown !== undefined) throw new TypeError(`${unknown} is not an option of new Client, which has ${OPTIONS.join(", ")}`);
 }
 
-/** @param {string | null} traceparent */
-const headersOf = (traceparent) => ({ "Content-Type": "application/json", ...(traceparent && { traceparent }) });
+/** @param {string | null} traceparent @param {string} ranks */
+const headersOf = (traceparent, ranks) => ({
+  "Content-Type": "application/json",
+  ...(traceparent && { traceparent }),
+  ...(ranks && { "Hapax-Rank": ranks }),
+});
 
 /** @type {ReturnType<typeof secure>} */
 async function plain(url, body, signal, headers) {
   const response = await fetch(url, { method: body === undefined ? "GET" : "POST", headers, body, redirect: "error", signal });
-  return { status: response.status, text: await response.text(), leader: response.headers.get("hapax-leader") ?? undefined };
+  const leader = response.headers.get("hapax-leader") ?? undefined;
+  const rank = response.headers.get("hapax-rank") ?? undefined;
+  return { status: response.status, text: await response.text(), leader, rank };
 }
 
 /** @param {Reply} reply @returns {Reply} */

@@ -34,7 +34,7 @@ function secure(directory) {
   Object.assign(agent, { createConnection: connection });
   /**
    * @param {string} url @param {string | undefined} body @param {AbortSignal} signal @param {Record<string, string>} given
-   * @returns {Promise<{ status: number, text: string, leader?: string }>}
+   * @returns {Promise<{ status: number, text: string, leader?: string, rank?: string }>}
    */
   return (url, body, signal, given) =>
     new Promise((resolve, reject) => {
@@ -42,10 +42,12 @@ function secure(directory) {
       const token = read(directory, "token");
       if (token) headers.Authorization = `Bearer ${token.trim()}`;
       const asked = request(url, { method: body === undefined ? "GET" : "POST", headers, agent, signal }, (response) => {
+        const leader = response.headersDistinct["hapax-leader"]?.[0];
+        const rank = response.headersDistinct["hapax-rank"]?.[0];
         let text = "";
         response.setEncoding("utf8");
         response.on("data", (part) => (text += part));
-        response.on("end", () => resolve({ status: response.statusCode ?? 0, text, leader: response.headersDistinct["hapax-leader"]?.[0] }));
+        response.on("end", () => resolve({ status: response.statusCode ?? 0, text, leader, rank }));
         response.on("error", reject);
       });
       asked.on("error", reject);

@@ -9,6 +9,7 @@ from urllib.parse import SplitResult
 
 from ._clock import now
 from ._diagnosis import TLS_ALERT
+from ._ranks import RANK_HEADER, Ranks
 from ._security import context, headers
 from .errors import Answer
 
@@ -47,6 +48,7 @@ class Connections:
 
     def __init__(self, security: str | None) -> None:
         self._security = security
+        self._ranks = Ranks()
         self._idle: dict[tuple[int, SplitResult], list[tuple[float, http.client.HTTPConnection]]] = {}
 
     def close(self) -> None:
@@ -63,8 +65,10 @@ class Connections:
         try:
             connection.sock.settimeout(max(until - now(), 0.001))
             trace = {"traceparent": traceparent} if traceparent else {}
-            _send(connection, node.path + path, body, {"Content-Type": "application/json", **trace, **headers(self._security)})
+            fields = {"Content-Type": "application/json", **trace, **self._ranks.headers(), **headers(self._security)}
+            _send(connection, node.path + path, body, fields)
             response = connection.getresponse()
+            self._ranks.note(response.headers.get(RANK_HEADER))
             data = response.read()
         except BaseException:
             connection.close()

@@ -8,4 +8,5 @@ export function secure(directory: string): (url: string, body: string | undefine
     status: number;
     text: string;
     leader?: string;
+    rank?: string;
 }>;

@@ -54,11 +54,13 @@ func New(config Config) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{config: config}
+	seen := &ranks{byCluster: map[string]string{}}
 	for _, address := range config.Nodes {
 		n, err := newNode(address, securityDir(config.SecurityDir), config.Open)
 		if err != nil {
 			return nil, err
 		}
+		n.ranks = seen
 		if config.HTTPClient != nil {
 			n.lent = cmp.Or(config.HTTPClient.Transport, http.DefaultTransport)
 		}

@@ -58,6 +58,7 @@ type node struct {
 	security   securityDir
 	transport  *http.Transport
 	lent       http.RoundTripper // the application's, which replaces transport; its connections are left alone
+	ranks      *ranks            // shared by the nodes of a client
 	batches    batches
 }
 
@@ -145,6 +146,7 @@ func (n *node) roundTrip(ctx context.Context, req request) (*http.Response, []by
 	if req.traceparent != "" {
 		out.Header.Set("Traceparent", req.traceparent)
 	}
+	n.ranks.echo(out.Header)
 	if err := n.security.authorize(out.Header); err != nil {
 		return nil, nil, err
 	}
@@ -153,6 +155,7 @@ func (n *node) roundTrip(ctx context.Context, req request) (*http.Response, []by
 		return nil, nil, err
 	}
 	defer response.Body.Close()
+	n.ranks.note(response.Header)
 	data, err := io.ReadAll(io.LimitReader(response.Body, maxReply))
 	return response, data, err
 }

@@ -22,6 +22,7 @@ final class Transport {
     private final Path security;
     private final Supplier<HttpClient> lent;
     private final AtomicLong loadedAt = new AtomicLong(Clock.now());
+    private final Ranks ranks = new Ranks();
     private volatile Connections current;
 
     /** Both may be null. */
@@ -49,12 +50,18 @@ final class Transport {
         if (call.traceparent() != null) {
             request.header("traceparent", call.traceparent());
         }
+        if (ranks.header() instanceof String seen) {
+            request.header(Ranks.HEADER, seen);
+        }
         if (security != null && !connections.credentials.token().isEmpty()) {
             request.header("Authorization", "Bearer " + connections.credentials.token());
         }
         long until = Clock.now() + timeoutMs;
         HttpClient http = lent == null ? connections.http : lent.get();
-        return http.send(request.version(HttpClient.Version.HTTP_1_1).build(), head -> new TimedBody(until));
+        return http.send(request.version(HttpClient.Version.HTTP_1_1).build(), head -> {
+            head.headers().firstValue(Ranks.HEADER).ifPresent(ranks::note);
+            return new TimedBody(until);
+        });
     }
 
     private void reloadIfDue() {
