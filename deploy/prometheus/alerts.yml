@@ -208,6 +208,17 @@ groups:
           runbook: docs/runbooks/gap-open.md
           runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}/gap-open.md{{ end }}"
 
+      # The minimum, because a node that is cut off shows an old value that grows. The lag is +Inf before the first base.
+      - alert: HapaxArchiveBehind
+        expr: min by (job) (last_over_time(hapax_archive_lag_seconds[1m])) > 60
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "the archive of {{ $labels.job }} is {{ $value | humanizeDuration }} behind"
+          action: "Payments run. Check that `hapax backup --follow` runs, and read its log."
+          runbook: docs/runbooks/archive-behind.md
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}/archive-behind.md{{ end }}"
+
       - alert: HapaxSyncSlow
         expr: hapax:log_sync_duration_seconds:p99 > 0.1
         for: 5m

@@ -1256,6 +1256,45 @@ tests:
               runbook_url: https://docs.example.com/gap-open.md
       - {alertname: HapaxGapOpen, eval_time: 7m, exp_alerts: []}
 
+  - name: an archive that is behind pages once for its cluster until it catches up, and a node that is cut off does not
+    interval: 1m
+    input_series:
+      - {series: 'hapax_archive_lag_seconds{job="hapax", instance="a"}', values: "2 2 62+60x7 2x5"}
+      - {series: 'hapax_archive_lag_seconds{job="hapax", instance="b"}', values: "2 2 63+60x7 3x5"}
+      - {series: 'hapax_archive_lag_seconds{job="other", instance="c"}', values: "2x15"}
+      - {series: 'hapax_archive_lag_seconds{job="other", instance="d"}', values: "2+60x15"}
+    external_labels: {runbooks: "https://docs.example.com"}
+    alert_rule_test:
+      - {alertname: HapaxArchiveBehind, eval_time: 6m, exp_alerts: []}
+      - alertname: HapaxArchiveBehind
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax}
+            exp_annotations:
+              summary: "the archive of hapax is 7m 2s behind"
+              action: "Payments run. Check that `hapax backup --follow` runs, and read its log."
+              runbook: docs/runbooks/archive-behind.md
+              runbook_url: https://docs.example.com/archive-behind.md
+      - {alertname: HapaxArchiveBehind, eval_time: 11m, exp_alerts: []}
+
+  - name: an archive without a base pages, until the cluster forgets it
+    interval: 1m
+    input_series:
+      - {series: 'hapax_archive_lag_seconds{job="hapax", instance="a"}', values: "+Inf +Inf +Inf +Inf +Inf +Inf +Inf stale"}
+    external_labels: {runbooks: "https://docs.example.com"}
+    alert_rule_test:
+      - {alertname: HapaxArchiveBehind, eval_time: 4m, exp_alerts: []}
+      - alertname: HapaxArchiveBehind
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: page, job: hapax}
+            exp_annotations:
+              summary: "the archive of hapax is +Inf behind"
+              action: "Payments run. Check that `hapax backup --follow` runs, and read its log."
+              runbook: docs/runbooks/archive-behind.md
+              runbook_url: https://docs.example.com/archive-behind.md
+      - {alertname: HapaxArchiveBehind, eval_time: 8m, exp_alerts: []}
+
   - name: one target vanishes, and then all
     interval: 1m
     input_series:

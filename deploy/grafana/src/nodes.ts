@@ -155,6 +155,18 @@ const gateways = [
   }),
 ];
 
+const archive = [
+  graph({
+    title: "Archive lag",
+    description:
+      "The time of which a restore from the archive may lack keys; normally under 5 s. Above 60 s for five minutes, " +
+      "this pages. There is no line until the first base is complete.",
+    unit: "s",
+    empty: "no archive, or no base yet",
+    queries: [[`min(hapax_archive_lag_seconds{${JOB}})`, "lag"]],
+  }),
+];
+
 export const nodes = page({
   name: "Nodes",
   description: "The health of the cluster's nodes, and of the gateways.",
@@ -166,5 +178,6 @@ export const nodes = page({
     Serving: [latency, backlog],
     Machines: [machines, processes],
     Gateways: [gateways],
+    Archive: [archive],
   },
 });
