@@ -17,7 +17,7 @@ x-node: &node
 
 x-admin: &admin
   <<: *hapax
-  environment:
+  environment: &client-environment
     HAPAX_CLUSTER: node-1:7401,node-2:7401,node-3:7401
     HAPAX_SECURITY_DIR: /security
   volumes: [admin-security:/security:ro]
@@ -40,6 +40,7 @@ services:
       - node-2-security:/pki/node-2
       - node-3-security:/pki/node-3
       - admin-security:/pki/admin
+      - archive-security:/pki/archive
       - gateway-security:/pki/gateway
       - prometheus-security:/pki/prometheus
 
@@ -70,6 +71,34 @@ services:
     <<: *admin
     profiles: [tools]
     command: [status]
+
+  # The follower of docs/operating/archive.md. After `init`, uncomment its client in access.toml, and run:
+  #   age-keygen -o ~/key.txt
+  #   ARCHIVE_KEY=$(age-keygen -y ~/key.txt) docker compose --profile archive up --detach
+  # It writes to the volume archive-data, which `down --volumes` deletes too. For a bucket, set ARCHIVE_PLACE and the variables below.
+  archive:
+    <<: *hapax
+    profiles: [archive]
+    command: [backup, "${ARCHIVE_PLACE:-/var/lib/hapax/archive}", --follow, "--encrypt-to=${ARCHIVE_KEY:-}"]
+    restart: unless-stopped
+    healthcheck: {disable: true}
+    environment:
+      <<: *client-environment
+      SSL_CERT_FILE: /authorities.crt
+      # From your shell, if set. Add those of another store.
+      AWS_REGION:
+      AWS_ACCESS_KEY_ID:
+      AWS_SECRET_ACCESS_KEY:
+      AWS_SESSION_TOKEN:
+      AWS_ENDPOINT:
+      AWS_ALLOW_HTTP:
+    volumes:
+      - archive-security:/security:ro
+      - archive-data:/var/lib/hapax
+      # The image has no CA certificates.
+      - ${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}:/authorities.crt:ro
+    depends_on:
+      certificates: {condition: service_completed_successfully}
 
   gateway:
     <<: *hapax
@@ -130,6 +159,8 @@ volumes:
   node-2-security:
   node-3-security:
   admin-security:
+  archive-security:
+  archive-data:
   gateway-security:
   prometheus-security:
   prometheus-data:

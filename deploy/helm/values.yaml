@@ -35,7 +35,8 @@ extraVolumes: []
 extraVolumeMounts: []
 
 # The clients with their roles; see docs/operating/security.md. Each has a certificate in the secret NAME-client-CLIENT, where
-# NAME is the StatefulSet's. The chart adds admin, and gateway, prometheus and backup if it runs those. A change needs no restart.
+# NAME is the StatefulSet's. The chart adds admin, and gateway, prometheus, backup and archive if it runs those. A change needs
+# no restart.
 #   payments:
 #     caller: ["default:payments.*"]
 clients: {}
@@ -176,6 +177,27 @@ backup:
   claim: ""
   size: 50Gi
   className: ""
+
+# Runs the follower that writes every change to a bucket; see docs/operating/archive.md. Turn it on only after an upgrade from 0.3.0
+# is complete: those nodes refuse its role. If you turn it off, run `hapax backup --unfollow`, or HapaxArchiveBehind pages.
+archive:
+  enabled: false
+  # A URL that begins with s3://, gs:// or az://.
+  place: ""
+  # The public keys, from `age-keygen`. Keep the private ones outside this Kubernetes cluster.
+  encryptTo: []
+  # A ConfigMap with the authorities of the store's certificate. The image has none, and needs some also without TLS.
+  authorities:
+    configMap: ""
+    key: ca-certificates.crt
+  # Sources of the store's variables, such as [{secretRef: {name: hapax-bucket}}]; see docs/operating/backup.md.
+  envFrom: []
+  # An account with a role for the bucket, for the follower alone. By default, that of all pods.
+  serviceAccountName: ""
+  resources:
+    requests:
+      cpu: 200m
+      memory: 512Mi
 
 # Makes the installation begin from a backup: the directory `path` on the volume claim `claim`. Create the claim
 # data-NAME-0 first.

@@ -47,4 +47,11 @@ networkPolicy:
   monitors: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
   regions: [{ipBlock: {cidr: 10.2.0.0/16}}]
 backup: {staleSeconds: 129600}
+archive:
+  enabled: true
+  place: s3://bucket/hapax
+  encryptTo: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]
+  authorities: {configMap: authorities}
+  envFrom: [{secretRef: {name: bucket}}]
+  serviceAccountName: archivist
 restore: {claim: old-backups, path: 2026-11-24T060708.009Z, flags: [--trust-clock]}

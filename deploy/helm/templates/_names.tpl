@@ -77,6 +77,8 @@ labels:
 {{- if .Values.gateway.enabled }}{{ $_ := set $clients "gateway" (dict "caller" .Values.gateway.scopes) }}{{ end }}
 {{- if .Values.monitoring.serviceMonitor }}{{ $_ := set $clients "prometheus" (dict "monitor" true) }}{{ end }}
 {{- if .Values.backup.enabled }}{{ $_ := set $clients "backup" (dict "reader" $all) }}{{ end }}
+{{- /* Nodes of 0.3.0 refuse a file with `archiver`, so only a release with a follower has it. */}}
+{{- if (.Values.archive).enabled }}{{ $_ := set $clients "archive" (dict "reader" $all "archiver" true) }}{{ end }}
 {{- range $name, $roles := .Values.clients }}{{ $_ := set $clients $name $roles }}{{ end }}
 {{- toYaml $clients }}
 {{- end }}

@@ -6,7 +6,7 @@
 {{- end }}
 {{- end }}
 
-{{/* The metadata of a Job's pod. Takes (list $ COMPONENT). */}}
+{{/* The metadata of a Job's pod, or the follower's. Takes (list $ COMPONENT). */}}
 {{- define "hapax.jobPodMetadata" -}}
 labels: {{- include "hapax.podLabels" . | nindent 2 }}
 {{- with (first .).Values.podAnnotations }}
