@@ -1,6 +1,6 @@
 # `just verify` checks and changes nothing; `just fix` rewrites what can be rewritten.
 
-# The quick checks of the Rust code; read-only. `.ci/run` has the slow tests, the SDKs and all else.
+# The quick checks of the Rust code; read-only. `.ci/run` has the SDKs, and `.ci/run full` all else.
 verify:
     cargo fmt --all --check
     cargo clippy --workspace --features hapax-tests/long --all-targets --locked -- -D warnings

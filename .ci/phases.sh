@@ -21,6 +21,12 @@ length() {
 # The programs as the tests have them. Without a test among the targets, the dependencies would get other features.
 build_debug() {
     need cc gcc
+    cargo build -q --locked "${quick_targets[@]}" --bins --test tidy
+}
+
+# The same with the benchmarks and the tools of the long checks.
+build_tools() {
+    need cc gcc
     cargo build -q --locked "${all_targets[@]}" --bins --test tidy
 }
 

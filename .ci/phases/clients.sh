@@ -6,10 +6,7 @@ phase_sdks() {
     need_languages
     need_from_pypi pydantic==2.14.4
     build_debug
-    # From here on, tests hold short leases: no build may write beside them.
-    while [[ -e $CI_WORK/clippy.due || (-e $CI_WORK/fixed-seeds.due && ! -e $CI_WORK/simulator.built) ]]; do
-        sleep 1
-    done
+    # Tests hold short leases, which a node's sync behind the writes of a build would outlast.
     sync
     "$venv/bin/python" src/sdk/check "$program"
 }

@@ -12,10 +12,6 @@ phase_fixed_seeds() {
     export CARGO_TARGET_DIR=$PWD/target
     need cc gcc
     (cd tests/sim && cargo build --locked -q)
-    touch "$CI_WORK/simulator.built"
-
-    # A seed writes no file and reads no clock, so it can take the processor time that tests of real nodes leave.
-    chrt --idle --pid 0 $$ || renice 19 $$ || true
     target/debug/hapax-sim run --seeds 0..20
     target/debug/hapax-sim run --regions --seconds 40 --seeds 200..210
     target/debug/hapax-sim run --splits --seeds 0..6
@@ -163,7 +159,7 @@ first_broken_promise() {
 
 # Each deliberate bug must be caught by its test, which must pass without it.
 phase_deliberate_bugs() {
-    build_debug
+    build_tools
     target/debug/deliberate-bugs
 
     # These need the simulator, built from the same patched copy.

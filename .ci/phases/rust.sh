@@ -11,7 +11,7 @@ phase_tests() {
     need_node_tools
     command=$(grep -E '^cargo test( |$)' README.md)
     printf '$ %s\n' "$command"
-    $command 2>&1 | tee "$CI_WORK/tests.output"
+    $command
 }
 
 phase_slow() {
@@ -30,7 +30,7 @@ phase_long() {
 phase_tools() {
     need_node_tools
     need jq
-    build_debug
+    build_tools
 
     # `-p` would give the dependencies other features, and compile them again. So cargo builds for the workspace, and only
     # the test programs of these targets run.
@@ -46,23 +46,19 @@ phase_tools() {
     return "$status"
 }
 
-# The tests mostly wait, so the rest is compiled meanwhile, in the processor time that they leave.
-phase_clippy() {
+# check_all COMMAND ARGUMENT...: runs a command of cargo on all code. Its checks share nothing with the builds.
+check_all() {
     need cc gcc
-    if [ -e "$CI_WORK/tests.due" ]; then
-        chrt --idle --pid 0 $$ || renice 19 $$ || true
-        # Its writes must not be idle too: the sync of a node under test may have to wait for them.
-        ionice --class best-effort --classdata 7 --pid $$ || true
-    fi
-    while [ -e "$CI_WORK/tests.due" ] && ! grep -qs '^ *Running ' "$CI_WORK/tests.output"; do
-        sleep 1
-    done
+    CARGO_TARGET_DIR=$CI_DIR/clippy cargo "$1" -q --locked "${all_targets[@]}" \
+        --features "$(echo hapax-client/sqlx-{mysql,postgres,sqlite})" "${@:2}"
+}
 
-    # In a directory of its own: cargo locks it, and no later phase should wait for a build at idle priority.
-    export CARGO_TARGET_DIR=$CI_DIR/clippy
-    local targets=("${all_targets[@]}" --features "$(echo hapax-client/sqlx-{mysql,postgres,sqlite})")
-    cargo clippy -q --locked "${targets[@]}" --all-targets -- -D warnings
-    RUSTDOCFLAGS="-D warnings" cargo doc -q --locked "${targets[@]}" --no-deps
+phase_clippy() {
+    check_all clippy --all-targets -- -D warnings
+}
+
+phase_rustdoc() {
+    RUSTDOCFLAGS="-D warnings" check_all doc --no-deps
 }
 
 # The drivers of the stores that the benchmarks compare with.
@@ -73,7 +69,7 @@ phase_peer_drivers() {
 
 # A short load on a cluster of debug programs: what is checked are its answers, not its speed.
 phase_load() {
-    build_debug
+    build_tools
     target/debug/hapax-bench load --quiet --program "$program" --seconds 5 --duplicates 10 --skew 1 --value-bytes 0-4096
 }
 

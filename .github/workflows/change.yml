@@ -11,6 +11,10 @@ permissions:
 
 jobs:
   checks:
+    strategy:
+      fail-fast: false
+      matrix:
+        group: ["", extended]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -19,3 +23,5 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/checks
+        with:
+          group: ${{ matrix.group }}

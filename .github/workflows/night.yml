@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [change, faults, simulator, regions, fuzz, bugs, clients, packages, upgrade]
+        group: [change, extended, faults, simulator, regions, fuzz, bugs, clients, packages, upgrade]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:

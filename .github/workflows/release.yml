@@ -12,6 +12,9 @@ permissions:
 
 jobs:
   checks:
+    strategy:
+      matrix:
+        group: ["", extended]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -23,6 +26,8 @@ jobs:
         if: github.ref_type == 'tag'
         run: grep -qxF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - uses: ./.github/actions/checks
+        with:
+          group: ${{ matrix.group }}
 
   packages:
     runs-on: ubuntu-24.04

@@ -33,13 +33,13 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn three_nodes_killed_at_once_lose_nothing() -> Result<()> {
         kills_lose_nothing(Spec::nodes(3), LOAD).await
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn three_nodes_over_sled_killed_at_once_lose_nothing() -> Result<()> {
         kills_lose_nothing(Spec { engine: "sled", ..Spec::nodes(3) }, LOAD).await
     }

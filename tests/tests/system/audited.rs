@@ -82,7 +82,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn who_is_locked_out_while_nodes_start_stays_out() -> Result<()> {
         let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(3).secure())?;
         let leaver = cluster.certificates()?.client(cluster.program(), "leaver")?;

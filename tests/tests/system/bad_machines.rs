@@ -16,20 +16,20 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn slow_syncs_on_all_nodes_keep_the_leaders() -> Result<()> {
         note!("{:?}", slowness::slow_disks(Path::new(program!()), 400, Duration::from_secs(20), "").await?);
         Ok(())
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_starved_leader_hands_over() -> Result<()> {
         slowness::starved_leader(Path::new(program!())).await
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_follower_that_cannot_forward_is_not_ready_and_the_cluster_is_not_down() -> Result<()> {
         links::one_way(Path::new(program!())).await
     }

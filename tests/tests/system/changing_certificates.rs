@@ -96,7 +96,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn the_authority_and_all_certificates_are_replaced_under_load_without_a_failed_call() -> Result<()>
     {
         let cluster = TestCluster::start(program!(), Spec::nodes(3).secure()).await?;
@@ -149,7 +149,7 @@ mod slow {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn an_open_cluster_becomes_secure_with_one_restart_and_loses_nothing() -> Result<()> {
         let mut cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
         let ledger = Arc::new(Ledger::new("orders.place"));

@@ -58,7 +58,7 @@ mod slow {
 
     /// Its configuration knows no other node: it learns of the cluster from those that dial it.
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn the_only_founder_loses_its_disk_and_comes_back_into_its_cluster() -> Result<()> {
         let spec = Spec::nodes(1).shards(4).joining(2);
         let cluster = TestCluster::start(program!(), spec).await?;
@@ -81,7 +81,7 @@ mod slow {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn no_founder_is_left_and_every_result_is_there() -> Result<()> {
         let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(4).joining(1).secure()).await?;
         let load = LOAD.begin(Caller::of(&cluster).await?);

@@ -86,7 +86,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_shard_without_its_majority_refuses_alone_and_comes_back() -> Result<()> {
         let cluster = TestCluster::start(program!(), Spec::nodes(5)).await?;
         let client = cluster.client().await?;
@@ -127,7 +127,7 @@ mod slow {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn two_dead_nodes_that_share_no_majority_stop_nothing() -> Result<()> {
         // Replicas of a shard are spread over zones: two nodes of one zone never share a shard.
         let spec = Spec::nodes(5).zones(&["a", "a", "b", "b", "c"]);

@@ -294,7 +294,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn an_interrupted_run_without_a_cluster_says_when_its_lease_decides() -> Result<()> {
         let cluster = TestCluster::start(program!(), Spec::nodes(1)).await?;
         let (hapax, file) = (cluster.command(), cluster.path("pid"));

@@ -76,7 +76,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn fifteen_kills_of_every_node_while_it_opens_its_records_lose_nothing() -> Result<()> {
         fifteen_kills_lose_nothing(3).await
     }

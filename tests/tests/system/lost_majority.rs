@@ -106,7 +106,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_cluster_is_recovered_from_its_last_node_and_grows_again() -> Result<()> {
         let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(2)).await?;
         let (hapax, client) = (cluster.command(), cluster.client().await?);

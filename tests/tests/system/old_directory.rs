@@ -18,7 +18,7 @@ mod slow {
     /// Nodes 1 and 2 acknowledge what node 3 never sees. Then node 1 is away, and node 2 comes back with an older
     /// directory: together with node 3 it would make a quorum that has forgotten.
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn completed_charges_do_not_run_again_after_a_directory_was_set_back() -> Result<()> {
         let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
         let (data, old, newest) = (cluster.data_dir(1), cluster.path("old"), cluster.path("newest"));

@@ -17,7 +17,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn each_key_is_granted_once_while_one_node_at_a_time_is_killed() -> Result<()> {
         let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
         let callers = Caller::of(&cluster).await?;

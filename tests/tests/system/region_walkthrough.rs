@@ -121,7 +121,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn the_walkthrough_does_what_it_says_and_the_regions_start_again() -> Result<()> {
         let (dir, ports, began) = (tempfile::tempdir()?, Ports::take()?, Instant::now());
         let dev = Dev::start(&ports, dir.path(), "first.log").await?;

@@ -53,7 +53,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_rolling_restart_under_load_loses_nothing_and_leaders_spread_again() -> Result<()> {
         let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
         let client = cluster.client().await?;

@@ -416,7 +416,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_grant_that_is_taken_away_ends_what_waits_on_it() -> Result<()> {
         let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1).secure())?;
         let made = cluster.certificates()?;
@@ -452,7 +452,7 @@ mod slow {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_secure_cluster_lets_in_who_proves_it_and_nobody_else() -> Result<()> {
         let begun = Instant::now();
         let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(3).secure())?;

@@ -181,7 +181,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn the_stricter_node_decides() -> Result<()> {
         let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(1).secure())?;
         let made = cluster.certificates()?;

@@ -69,7 +69,7 @@ mod slow {
 
     /// One disk of three fills up, then stands still: the node leads nothing any more, says so, and every key is served.
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_node_whose_disk_takes_nothing_leads_nothing_and_says_so() -> Result<()> {
         const SHARDS: u32 = 6;
         let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(SHARDS).faulty()).await?;

@@ -51,7 +51,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn ten_thousand_silent_connections_take_nothing_from_who_is_connected() -> Result<()> {
         let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(3).secure()).await?;
         let callers = Caller::patient(&cluster).await?;

@@ -204,7 +204,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_node_that_has_just_founded_a_child_replaces_its_damaged_records() -> Result<()> {
         let cluster = TestCluster::start(program!(), Spec::nodes(3).shards(1)).await?;
         let hapax = cluster.command();

@@ -82,7 +82,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_load_hears_every_reply_and_its_history_is_whole() -> Result<()> {
         let spec = Spec::nodes(3).shards(SHARDS).extra(&policy::toml(1)?);
         let cluster = TestCluster::start(program!(), spec).await?;

@@ -7,7 +7,7 @@ use std::fs;
 use toml::{Table, Value};
 
 /// The modules of ignored tests, each with the reason that its tests give. `.ci/run` has a phase of the same name.
-const TIERS: [(&str, &str); 2] = [("slow", "run by .ci/run"), ("long", "run by .ci/run full")];
+const TIERS: [(&str, &str); 2] = [("slow", "run by .ci/run full"), ("long", "run by .ci/run full")];
 const CHILD: &str = "other tests run it as a process of its own";
 /// The README's command does not build these, so no phase runs an ignored test in them.
 const TOOLS: [&str; 7] = [
@@ -67,11 +67,11 @@ fn every_ignored_test_is_run_by_a_tier() {
 #[test]
 fn a_test_outside_the_tiers_is_found() {
     let count = |path: &str, text: &str| never_run(&Source { path: path.into(), text: text.into() }).len();
-    let slow = "mod slow {\n\n    #[ignore = \"run by .ci/run\"]\n    fn a() {}\n}\n";
+    let slow = "mod slow {\n\n    #[ignore = \"run by .ci/run full\"]\n    fn a() {}\n}\n";
     assert_eq!(count("src/a.rs", slow), 0);
     assert_eq!(count("benches/a.rs", slow), 1);
     assert_eq!(count("src/a.rs", &slow.replace("slow", "tests")), 1);
-    assert_eq!(count("src/a.rs", &format!("{slow}#[ignore = \"run by .ci/run\"]\nfn b() {{}}")), 1);
+    assert_eq!(count("src/a.rs", &format!("{slow}#[ignore = \"run by .ci/run full\"]\nfn b() {{}}")), 1);
     assert_eq!(count("src/a.rs", &format!("#[ignore = \"{CHILD}\"]\nfn orphan() {{}}")), 1);
 }
 

@@ -233,7 +233,7 @@ mod slow {
 
     /// Thousands of customers wait for others, and a charge that was made must be recorded.
     #[tokio::test(start_paused = true)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn what_ends_or_extends_a_claim_gets_through_beside_as_many_waits_as_a_connection_takes() {
         let world = World::new(1, 1, |seen| match seen.request.ask {
             Ask::Claim(_) => Act::Silence,

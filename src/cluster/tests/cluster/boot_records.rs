@@ -331,7 +331,7 @@ mod slow {
 
     /// A load test on a copy, for example.
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_copy_of_the_only_voter_is_refused_however_much_it_wrote_alone() {
         let mut cluster = cluster_with_one_voter(&[0]).await;
         let newest = start_copy_alone(&mut cluster).await;

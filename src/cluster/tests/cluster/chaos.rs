@@ -161,7 +161,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn whatever_happens_to_the_nodes_each_key_is_granted_once_and_its_result_stays() {
         let cluster = Cluster::form_with(Setup { shards: 3, wired: true, ..Setup::of(3) }).await;
         let cluster = Arc::new(RwLock::new(cluster));

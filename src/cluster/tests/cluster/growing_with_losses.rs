@@ -189,7 +189,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_child_that_stays_silent_before_the_copy_makes_way_for_another() {
         let (cluster, keys) = about_to_split(20).await;
         let first = cluster.node(0).node.map().split_of(0).unwrap().order.attempt;

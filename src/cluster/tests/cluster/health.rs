@@ -177,7 +177,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_node_without_room_leads_nothing_until_it_has_room_again() {
         let mut cluster = Cluster::form_with(Setup { shards: 3, ..Setup::of(3) }).await;
         cluster.wait("leads are spread", |cluster| cluster.leads() == [1, 1, 1]).await;

@@ -187,7 +187,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn garbage_before_the_handshake_is_refused_and_costs_nothing() {
         let cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
         let addr = cluster.peer_addr(0);

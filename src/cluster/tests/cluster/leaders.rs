@@ -73,7 +73,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn leaders_spread_when_calls_pile_up() {
         let cluster = gathered().await;
         // No entry is committed while the followers cannot write, so the calls stay at the leader.

@@ -178,7 +178,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_leader_whose_node_is_gone_is_followed_as_soon_as_its_lease_is_over() {
         // By silence alone a follower would stand after 11.9 s at the earliest; the lease takes 6 s.
         let timing = Timing { election_min_ms: 11_900, election_max_ms: 12_000, ..Setup::of(3).timing };
@@ -194,7 +194,7 @@ mod slow {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn power_cuts_of_one_node_and_then_of_all_lose_nothing_that_was_acknowledged() {
         let cluster = Cluster::form_with(Setup { shards: 3, ..Setup::of(3) }).await;
         let cluster = Arc::new(RwLock::new(cluster));

@@ -67,7 +67,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn two_holders_never_act_at_the_same_time_whatever_happens_to_nodes_and_clocks() {
         let cluster = Cluster::form_with(Setup { shards: 2, wired: true, ..Setup::of(3) }).await;
         let cluster = Arc::new(RwLock::new(cluster));

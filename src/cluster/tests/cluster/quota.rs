@@ -257,7 +257,7 @@ mod slow {
 
     /// A node that is preferred as a leader gets its leadership back, and knows what holds quotas without reading its records.
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_node_leads_again_with_the_counts_of_what_a_snapshot_brought() {
         const KEYS: u64 = 60;
         let limits = NodeLimits { log_kept_entries: 8, ..NodeLimits::default() };

@@ -232,7 +232,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn one_group_of_a_busy_log_passes_openrafts_suite_over_fjall() {
         run(true).await;
     }

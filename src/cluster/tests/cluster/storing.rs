@@ -544,7 +544,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_leader_whose_digest_is_in_dispute_sends_no_snapshot() {
         check_that_no_disputed_replica_is_copied(|_| {}).await;
     }
@@ -552,7 +552,7 @@ mod slow {
     /// Installing a snapshot takes as long as the disk takes. A replica that was started meanwhile would have its records
     /// replaced under it.
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_replica_that_stops_while_it_installs_a_snapshot_is_started_again_only_after_that() {
         let mut cluster = Cluster::form_with(Setup { wired: true, ..keeps_little(3, 1) }).await;
         let leader = cluster.leader_of(0).unwrap();
@@ -580,7 +580,7 @@ mod slow {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn lost_records_are_not_rebuilt_from_a_replica_whose_digest_is_in_dispute() {
         check_that_no_disputed_replica_is_copied(|cluster| lose_records(cluster, 2)).await;
     }

@@ -308,7 +308,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_wrong_wall_clock_moves_no_lease_by_more_than_5_percent() {
         for offsets in [[HOUR_MS, 0, 0], [-HOUR_MS, 0, 0], [0, HOUR_MS, HOUR_MS], [0, -HOUR_MS, -HOUR_MS]] {
             let cluster = Cluster::form_with(one_shard(3)).await;

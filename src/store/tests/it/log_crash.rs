@@ -201,7 +201,7 @@ mod slow {
     use super::*;
 
     #[test]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     fn a_crash_at_every_call_to_the_disk_keeps_what_was_acknowledged() {
         for idle in [IdleWrite::Never, IdleWrite::AtOnce] {
             let disk = SimDisk::new();

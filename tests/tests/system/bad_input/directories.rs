@@ -90,7 +90,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_directory_of_another_node_is_refused() -> Result<()> {
         let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
         let client = cluster.client().await?;

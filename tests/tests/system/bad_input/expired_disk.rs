@@ -68,7 +68,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_disk_full_of_expired_results_takes_writes_again_although_nobody_calls() -> Result<()> {
         let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(4).extra(CONFIG))?;
         let Some(small) = Small::mount(&cluster.data_dir(0), DISK_MIB)? else {

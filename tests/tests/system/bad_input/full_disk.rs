@@ -68,7 +68,7 @@ mod slow {
     /// On a real small file system, filled up beside the node: needs the right to mount, and where that
     /// is missing only the test above speaks for the node.
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_full_file_system_loses_nothing() -> Result<()> {
         let spec = Spec::nodes(1).shards(4).extra("reserve_bytes = 134217728\nsegment_bytes = 50331648");
         let cluster = TestCluster::prepare(program!(), spec)?;

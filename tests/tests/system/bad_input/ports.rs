@@ -140,7 +140,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn who_says_nothing_or_half_is_closed_in_time() -> Result<()> {
         let cluster = TestCluster::start(program!(), Spec::nodes(1)).await?;
         let hello = hello()?;

@@ -50,7 +50,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_node_that_stands_still_holds_up_nobody_and_comes_back_fenced() -> Result<()> {
         let cluster = TestCluster::start(program!(), Spec::nodes(3)).await?;
         let client = cluster.client().await?;

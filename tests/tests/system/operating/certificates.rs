@@ -92,7 +92,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn the_end_of_a_certificate_is_announced_and_named_at_both_ends() -> Result<()> {
         let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(1).secure())?;
         let (made, hapax) = (cluster.certificates()?, cluster.command());

@@ -12,7 +12,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_gap_changes_a_doubt_and_conflicts_are_settled_in_the_home() -> Result<()> {
         let world = start(3).await?;
         let (eu, us) = (world.client(EU, WITHIN)?, world.client(US, WITHIN)?);

@@ -215,7 +215,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_forced_standby_doubts_what_may_have_run_until_the_old_home_returns() -> Result<()> {
         let world = start(2).await?;
         let (eu, us) = (world.client(EU, WITHIN)?, world.client(US, WITHIN)?);

@@ -12,7 +12,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_lookup_from_before_a_gap_releases_nothing() -> Result<()> {
         let world = start(3).await?;
         let us = world.client(US, WITHIN)?;

@@ -108,7 +108,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_region_with_a_certificate_of_another_authority_is_refused() -> Result<()> {
         let world = prepare(3).await?;
         // The standby knows the witness's authority, but not for the nodes of the home.

@@ -95,7 +95,7 @@ mod slow {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_new_home_that_splits_feeds_the_old_one_although_both_have_changed_a_record() -> Result<()> {
         let world = start(3).await?;
         let (eu, us) = (world.client(EU, WITHIN)?, world.client(US, WITHIN)?);
@@ -117,7 +117,7 @@ mod slow {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn a_revision_that_ends_in_the_child_of_a_lost_home_is_no_conflict() -> Result<()> {
         let world = start(3).await?;
         let (eu, us) = (world.client(EU, WITHIN)?, world.client(US, WITHIN)?);

@@ -134,7 +134,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn the_state_covers_all_nodes_names_a_silent_one_and_outlives_a_restart() -> Result<()> {
         let cluster = TestCluster::prepare(program!(), Spec::nodes(3).shards(3))?;
         cluster.launch(0)?;
