@@ -260,7 +260,7 @@ mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "run by .ci/run"]
+    #[ignore = "run by .ci/run full"]
     async fn the_balance_equals_what_callers_saw_and_a_new_leader_knows_what_runs() -> Result<()> {
         let spec = Spec { spread_leaders: true, ..Spec::nodes(3).shards(3).extra(POLICIES) };
         let cluster = TestCluster::start(program!(), spec).await?;
@@ -272,7 +272,9 @@ mod slow {
         let is_equal = |row: &BalanceRow| without_repeats(&row.counts) == seen && row.running == 10;
         balance(&cluster, 0, &format!("{seen:?}"), is_equal).await?;
         let top = cluster.command().succeeds(&["top"]).await?.text();
-        ensure!(top.contains("acme pay: 30 in_doubt, 20 lapsed"), "{top}");
+        // An election adds refusals, which take their place among these by their number.
+        let words = Vec::from_iter(top.split_whitespace()).join(" ");
+        ensure!(["acme pay: ", " 30 in_doubt,", " 20 lapsed,"].iter().all(|it| words.contains(it)), "{top}");
 
         let mut sums = [0.0; 3];
         for node in 0..3 {
