@@ -93,13 +93,18 @@ impl Session {
 
     /// The founding of the cluster.
     pub(crate) async fn founding(&self) -> anyhow::Result<FoundingId> {
+        Ok(self.ranked_founding().await?.0)
+    }
+
+    /// The same with its [rank](hapax_wire::founding::Rank::kept_ms).
+    pub(crate) async fn ranked_founding(&self) -> anyhow::Result<(FoundingId, u64)> {
         let (table, client) = (self.client.table(), self.client.within(IDENTIFY_TIMEOUT));
         for node in &table.nodes {
             if let Ok((welcome, InitReply::Identity(identity))) =
                 client.ask_init(&node.client_addr, InitRequest::Identify).await
                 && let Some(founding) = identity.founding.filter(|_| welcome.node == node.id)
             {
-                return Ok(founding);
+                return Ok((founding, identity.kept_ms));
             }
         }
         anyhow::bail!("no node says which cluster it belongs to")

@@ -31,6 +31,8 @@ struct Shared {
     routes: Arc<Routes>,
     /// The cluster from the configuration or the first node that served.
     origin: RwLock<Origin>,
+    /// That of `origin`, for each call.
+    successions: AtomicU64,
     connects: AtomicU64,
 }
 
@@ -53,8 +55,9 @@ impl Pool {
         routes: Arc<Routes>,
         (origin, home): (Origin, Home),
     ) -> Self {
+        let successions = AtomicU64::new(origin.successions);
         let (origin, connects) = (RwLock::new(origin), AtomicU64::new(0));
-        let shared = Arc::new(Shared { env, config, routes, origin, connects });
+        let shared = Arc::new(Shared { env, config, routes, origin, successions, connects });
         Self { shared, nodes: RwLock::default(), home }
     }
 
@@ -65,14 +68,14 @@ impl Pool {
     /// inherited through a fork.
     pub(crate) async fn link(&self, addr: &Addr, deadline: Instant) -> Result<Arc<Link>, Error> {
         let node = self.node(addr)?;
-        if let Some(link) = node.open() {
+        if let Some(link) = node.open(&self.shared) {
             return Ok(link);
         }
         self.home.check_runtime()?;
         let late = |code| Error::definite(code, format!("node {addr}: timed out connecting"));
         let dial = Arc::clone(&node.dial).lock_owned();
         let Some(dialling) = env::by(deadline, dial).await else { return Err(late(ErrorCode::Deadline)) };
-        if let Some(link) = node.open() {
+        if let Some(link) = node.open(&self.shared) {
             return Ok(link);
         }
         if let Some((_, why)) = dialling.not_before.as_ref().filter(|(at, _)| self.shared.env.now() < *at) {
@@ -99,7 +102,11 @@ impl Pool {
     /// The addresses with an open connection.
     pub(crate) fn connected(&self) -> Vec<Addr> {
         let nodes = self.nodes.read();
-        nodes.iter().filter(|(_, node)| node.open().is_some()).map(|(addr, _)| Arc::clone(addr)).collect()
+        nodes
+            .iter()
+            .filter(|(_, node)| node.open(&self.shared).is_some())
+            .map(|(addr, _)| Arc::clone(addr))
+            .collect()
     }
 
     /// The cluster, as far as it is known.
@@ -119,7 +126,7 @@ impl Pool {
         crate::config::check_addr(addr)?;
         let mut nodes = self.nodes.write();
         if nodes.len() >= NODES_MAX {
-            nodes.retain(|_, node| node.open().is_some());
+            nodes.retain(|_, node| node.open(&self.shared).is_some());
         }
         if nodes.len() >= NODES_MAX {
             return Err(Error::definite(ErrorCode::Unavailable, "too many node addresses"));
@@ -146,6 +153,7 @@ impl Shared {
                 dialling.pause.reset();
                 dialling.not_before = None;
                 self.connects.fetch_add(1, Ordering::Relaxed);
+                self.successions.fetch_max(link.successions, Ordering::Relaxed);
                 let link = Arc::new(link);
                 *node.link.write() = Some(Arc::clone(&link));
                 Ok(link)
@@ -159,7 +167,9 @@ impl Shared {
 }
 
 impl Node {
-    fn open(&self) -> Option<Arc<Link>> {
-        self.link.read().as_ref().filter(|link| link.is_open()).cloned()
+    /// Its connection, unless that is to a cluster which the client has left for a successor.
+    fn open(&self, shared: &Shared) -> Option<Arc<Link>> {
+        let successions = shared.successions.load(Ordering::Relaxed);
+        self.link.read().as_ref().filter(|link| link.is_open() && link.successions >= successions).cloned()
     }
 }

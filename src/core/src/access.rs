@@ -122,6 +122,7 @@ pub struct Client {
     /// One allocation, because a check among thousands of clients mostly waits for memory.
     scopes: Box<[(Role, Scope)]>,
     monitor: bool,
+    archiver: bool,
     rate: Option<u32>,
 }
 
@@ -240,6 +241,21 @@ impl Access {
             Some(_) => Err(forbidden("verb", "this needs the role monitor")),
             None => Err(unlisted()),
         }
+    }
+
+    /// Whether a client may follow the cluster for an archive. An admin of the cluster may, since it can open a gap anyway.
+    ///
+    /// # Errors
+    /// As for [`Access::check`].
+    pub fn check_archiver(&self, principal: &Principal) -> Result<(), Refusal> {
+        self.check_listed(principal)?;
+        let client = self.clients.as_ref().and_then(|clients| clients.get(principal.as_str()));
+        let is_archiver =
+            client.is_some_and(|client| client.archiver) || self.check_cluster(principal).is_ok();
+        if is_archiver && self.check_export(principal).is_ok() {
+            return Ok(());
+        }
+        Err(forbidden("verb", "this needs the role archiver, and the role reader for `*`"))
     }
 
     /// Whether a client has the role operator for a tenant and an operation; `None` asks for all of them.
@@ -469,6 +485,7 @@ impl Client {
     fn has_all_of(&self, before: &Self) -> bool {
         before.scopes.iter().all(|(role, scope)| self.scopes_of(*role).any(|own| own.contains(scope)))
             && (self.monitor || !before.monitor)
+            && (self.archiver || !before.archiver)
     }
 }
 

@@ -1,4 +1,5 @@
-//! Regions: the votes by which one cluster at a time is home of a route, and the feed between two clusters.
+//! Regions: the votes by which one cluster at a time is home of a route, and the feed between two clusters. The archive
+//! shares that feed, and the gaps.
 //!
 //! ```text
 //!  other region ◀── link ── ballots, feed_pull, standby          operator ──▶ changes
@@ -40,18 +41,22 @@ use hapax_host::net::TcpListener;
 use hapax_host::stop::StopFlag;
 use hapax_raft::base::call::{Call, Caller};
 use hapax_raft::router::{OtherRegions, Router};
+use hapax_wire::client::archive::{ArchiveProgress, ArchiveReport, ChangesAsk, ChangesReply, ReportReply};
 use hapax_wire::peer::routes::{Conflict, ConflictsAsk, RoutesAsk, RoutesReply, Task};
 use leaders::{OfSlice, TASK_TIMEOUT};
 use local::LocalRegion;
 use refusals::{invalid, unexpected_reply};
 use std::sync::Arc;
 use supervisor::Supervisor;
-use tasks::{changes, gaps, status};
+use tasks::{archive_reports, archive_source, changes, gaps, status};
+use tokio::sync::Mutex;
 
 /// A node's part in the routes of its cluster.
 pub struct Regions {
     local: Arc<LocalRegion>,
     supervisor: Supervisor,
+    /// Held while a report of the archive is taken.
+    reporting: Mutex<()>,
 }
 
 impl Regions {
@@ -59,7 +64,8 @@ impl Regions {
     #[must_use]
     pub fn start(router: &Arc<Router>, stop: StopFlag) -> Arc<Self> {
         let local = Arc::new(LocalRegion::new(router, stop));
-        let regions = Arc::new(Self { local, supervisor: Supervisor::default() });
+        let regions =
+            Arc::new(Self { local, supervisor: Supervisor::default(), reporting: Mutex::default() });
         router.set_other_regions(Arc::<Self>::downgrade(&regions));
 
         let running = Arc::clone(&regions);
@@ -129,6 +135,29 @@ impl Regions {
     /// As for [`Regions::close_gaps`].
     pub async fn declare_loss(&self, seen: Token) -> Result<(), Refusal> {
         gaps::declare(&self.local, seen).await
+    }
+
+    /// The changes of a shard that this node leads, for the archive.
+    ///
+    /// # Errors
+    /// `not_leader`, or `unavailable`.
+    pub async fn archive_changes(&self, ask: ChangesAsk) -> Result<ChangesReply, Refusal> {
+        archive_source::changes(&self.local, ask).await
+    }
+
+    /// Stores how far the archive has come, if this node leads the meta shard. A report that proves a set-back opens a gap.
+    ///
+    /// # Errors
+    /// The report can be repeated.
+    pub async fn take_archive_report(&self, report: ArchiveReport) -> Result<ReportReply, Refusal> {
+        let _turn = self.reporting.lock().await;
+        Box::pin(archive_reports::take(&self.local, report)).await
+    }
+
+    /// How far the archive has come, if this node has a replica of the meta shard that knows of one.
+    #[must_use]
+    pub fn archive(&self) -> Option<ArchiveProgress> {
+        archive_reports::known(&self.local)
     }
 
     fn status_in(&self, reply: RoutesReply) -> Result<RegionStatus, Refusal> {

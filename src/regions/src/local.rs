@@ -2,7 +2,7 @@
 
 use super::link::Links;
 use super::refusals::unexpected_reply;
-use hapax_core::regions::Prefix;
+use hapax_core::regions::{Losses, Prefix};
 use hapax_core::{ErrorCode, LogTime, Refusal, WallTime};
 use hapax_host::stop::StopFlag;
 use hapax_raft::base::call::{Call, Caller};
@@ -117,6 +117,12 @@ impl LocalRegion {
     /// When a shard was last recovered or restored; zero if it never was.
     pub(super) fn seeded(&self, shard: u32) -> WallTime {
         self.context().map.row(shard).and_then(|row| row.lineage.seed).map_or(WallTime::ZERO, |seed| seed.at)
+    }
+
+    /// The same, or the end of a declared loss if that is later.
+    pub(super) fn last_loss(&self, shard: u32) -> WallTime {
+        let declared = self.context().map.now().losses().and_then(Losses::declared).map(|gap| gap.end);
+        self.seeded(shard).max(declared.unwrap_or_default())
     }
 }
 

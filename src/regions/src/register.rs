@@ -6,7 +6,8 @@ use super::refusals::{unavailable, unexpected_reply};
 use bincode::{Decode, Encode};
 use hapax_core::regions::RegionVerb;
 use hapax_core::regions::verb::Store;
-use hapax_core::{Address, Blob, ErrorCode, META_SHARD, Refusal, Reply, State};
+use hapax_core::{Address, Blob, ErrorCode, META_SHARD, Record, Refusal, Reply, State};
+use hapax_raft::shard::consensus::state::ReplicaState;
 use std::sync::Arc;
 
 /// The first byte of every value.
@@ -35,16 +36,7 @@ impl Register {
         else {
             return Ok((Self { address, number: 0 }, None));
         };
-        let State::Completed(completed) = &record.state else { return Err(unexpected_reply()) };
-        let config = bincode::config::standard().with_limit::<DECODED_BYTES_MAX>();
-        let value = match completed.outcome.result.kept().and_then(|bytes| bytes.as_slice().split_first()) {
-            Some((&VERSION, bytes)) => bincode::decode_from_slice(bytes, config).ok(),
-            _ => None,
-        };
-        let (value, _) = value.ok_or_else(|| {
-            Refusal::definite(ErrorCode::Version, format!("a later version wrote the {name}"))
-        })?;
-        Ok((Self { address, number: record.attempt }, Some(value)))
+        Ok((Self { address, number: record.attempt }, Some(value_of(&record, name)?)))
     }
 
     /// Whether it has a value.
@@ -70,4 +62,21 @@ impl Register {
         }
         Ok(())
     }
+}
+
+/// The value of a register in any replica of the meta shard, which may be behind. It may wait for the disk.
+pub(super) fn peek<T: Decode<()>>(state: &ReplicaState, name: &str) -> Option<T> {
+    let record = state.record(&RegionVerb::register(name).ok()?).ok()??;
+    value_of(&record, name).ok()
+}
+
+fn value_of<T: Decode<()>>(record: &Record, name: &str) -> Result<T, Refusal> {
+    let State::Completed(completed) = &record.state else { return Err(unexpected_reply()) };
+    let config = bincode::config::standard().with_limit::<DECODED_BYTES_MAX>();
+    let value = match completed.outcome.result.kept().and_then(|bytes| bytes.as_slice().split_first()) {
+        Some((&VERSION, bytes)) => bincode::decode_from_slice(bytes, config).ok(),
+        _ => None,
+    };
+    let later = || Refusal::definite(ErrorCode::Version, format!("a later version wrote the {name}"));
+    value.map(|(value, _)| value).ok_or_else(later)
 }

@@ -57,7 +57,8 @@ pub struct Founding {
 /// What decides between clusters of different foundings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Rank {
-    /// When an operator last chose to keep the cluster, ms since 1970; 0 if none has.
+    /// When an operator last chose to keep the cluster, or the time of the backup that it was restored from, so that it outranks
+    /// the cluster of that backup; ms since 1970, or 0.
     pub kept_ms: u64,
     /// Its founding.
     pub founding: Founding,

@@ -6,7 +6,7 @@
 //! | version | what it added |
 //! |---|---|
 //! | 5 | everything not named below, with command format 4 (see [`hapax_core::command::FORMAT`]) |
-//! | 6 | command format 5; the losses in the map; the time of the other regions; flows and holders in views |
+//! | 6 | command format 5; the losses in the map; the time of the other regions; flows and holders in views; the archive; the rank in an identity |
 //!
 //! Messages never change. The tags of a new version are sent only to a side that supports it;
 //! the version that two nodes agree on therefore determines the command formats that both support.
@@ -28,6 +28,8 @@ pub enum Addition {
     Gaps,
     /// A view shows a flow and a holder.
     Flows,
+    /// The requests of an archive's follower, and the rank in a node's identity.
+    Archive,
 }
 
 impl Addition {
@@ -35,7 +37,7 @@ impl Addition {
     #[must_use]
     pub const fn version(self) -> u16 {
         match self {
-            Self::Format | Self::Gaps | Self::Flows => 6,
+            Self::Format | Self::Gaps | Self::Flows | Self::Archive => 6,
         }
     }
 

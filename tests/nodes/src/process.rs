@@ -31,7 +31,8 @@ impl NodeProcess {
     pub fn start(mut command: Command, log: &Path) -> Result<Self> {
         let output = File::options().create(true).append(true).open(log)?;
         for (name, _) in std::env::vars_os() {
-            if name.to_str().is_some_and(|name| name.starts_with("HAPAX_")) {
+            let is_given = command.get_envs().any(|(given, _)| given == name);
+            if !is_given && name.to_str().is_some_and(|name| name.starts_with("HAPAX_")) {
                 command.env_remove(name);
             }
         }

@@ -116,7 +116,6 @@ async fn a_damaged_or_mixed_backup_and_an_unfinished_restore_are_refused() -> Re
     }
     hapax.fails(&["backup", &first], "is not empty").await?;
     old.kill(0)?;
-    hapax.fails(&["restore", &first, "--config", &text(&old.config_file(0))], "needs a new id").await?;
 
     let new = TestCluster::prepare(program!(), Spec::nodes(3).shards(1))?;
     let restore = ["restore", &second, "--config", &text(&new.config_file(0))];

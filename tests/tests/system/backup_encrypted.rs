@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 
 /// A new key: the public one, and the file of the private one.
-fn new_key(file: &Path) -> Result<(String, String)> {
+pub(crate) fn new_key(file: &Path) -> Result<(String, String)> {
     let key = age::pq::Identity::generate();
     fs::write(file, format!("# a comment\n{}\n", key.to_string().expose_secret()))?;
     Ok((key.to_public().to_string(), file.display().to_string()))
@@ -84,7 +84,7 @@ async fn a_url_is_never_a_directory_and_gets_no_clear_results_unasked() -> Resul
 }
 
 /// With an endpoint and credentials of its own, the library asks no cloud and no metadata service.
-fn reaching(hapax: &Hapax, endpoint: &str) -> Hapax {
+pub(crate) fn reaching(hapax: &Hapax, endpoint: &str) -> Hapax {
     let variables = [
         ("AWS_ENDPOINT", endpoint),
         ("AWS_ENDPOINT_URL", endpoint),
@@ -100,53 +100,7 @@ fn reaching(hapax: &Hapax, endpoint: &str) -> Hapax {
 mod long {
     use super::*;
     use crate::charges::claim_and_complete;
-    use hapax_tests::ports::Ports;
-    use hapax_tests::process::NodeProcess;
-    use std::process::Command;
-    use std::time::Duration;
-
-    const ACCOUNTS: &str = r#"{"identities": [{"name": "admin", "actions": ["Admin", "Read", "Write", "List"],
-        "credentials": [{"accessKey": "admin", "secretKey": "admin-secret"}]}]}"#;
-
-    /// SeaweedFS, with the bucket `backups`.
-    struct S3 {
-        process: NodeProcess,
-        endpoint: String,
-        _ports: Ports,
-    }
-
-    impl S3 {
-        async fn start(dir: &Path) -> Result<Self> {
-            fs::create_dir(dir)?;
-            fs::write(dir.join("accounts.json"), ACCOUNTS)?;
-            let (ports, mut command) = (Ports::take()?, Command::new("weed"));
-            command.current_dir(dir).args(
-                "server -dir=. -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.peers=none -master.telemetry=false -volume.max=32 \
-                 -master.volumeSizeLimitMB=256 -s3 -s3.config=accounts.json -s3.port.iceberg=0"
-                    .split(' '),
-            );
-            for (part, port) in
-                ["s3", "master", "volume", "filer"].iter().zip((ports.base() + 1..).step_by(2))
-            {
-                command.args([format!("-{part}.port={port}"), format!("-{part}.port.grpc={}", port + 1)]);
-            }
-
-            let endpoint = format!("http://127.0.0.1:{}", ports.base() + 1);
-            let mut process = NodeProcess::start(command, &dir.join("log"))?;
-            process.until("a bucket", Duration::from_secs(120), async || send(&endpoint, "PUT", "")).await?;
-            Ok(Self { process, endpoint, _ports: ports })
-        }
-    }
-
-    /// Sends a request without a body for this object of the bucket.
-    fn send(endpoint: &str, method: &str, object: &str) -> Result<()> {
-        let options = "--silent --fail-with-body --noproxy * --aws-sigv4 aws:amz:us-east-1:s3 --user admin:admin-secret \
-                       --header x-amz-content-sha256:UNSIGNED-PAYLOAD --request";
-        let url = format!("{endpoint}/backups/{object}");
-        let ran = Command::new("curl").args(options.split(' ')).args([method, &url]).output()?;
-        ensure!(ran.status.success(), "{ran:?}");
-        Ok(())
-    }
+    use crate::s3::{S3, send};
 
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "run by .ci/run full"]

@@ -1,6 +1,7 @@
 //! Whole clusters of real node processes: killed, restarted, cut off and fed garbage.
 
 mod all_nodes_killed;
+mod archive;
 mod audited;
 mod backup;
 mod backup_encrypted;
@@ -47,6 +48,7 @@ mod regions;
 mod restarting;
 mod revisions;
 mod running;
+mod s3;
 mod scripted_node;
 mod security;
 mod security_between_nodes;

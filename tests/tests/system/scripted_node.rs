@@ -75,6 +75,7 @@ async fn serve(
                 ToServer::InitAsk(ask) => vec![ToClient::InitAnswer(wire::InitAnswer {
                     id: ask.id,
                     reply: InitReply::Identity(Identity {
+                        kept_ms: 0,
                         founding: Some(FoundingId::FIRST),
                         unavailable: None,
                     }),

@@ -101,6 +101,7 @@ const EFFECTS: [Effect; 6] = [
             "tokio::process",
         ],
         allowed: &[
+            ("src/server/src/backup/scratch.rs", "writes a record store for the command line"),
             (
                 "src/server/src/process/",
                 "ends the process; starts the threads for the disk, the log and standard input",

@@ -30,10 +30,10 @@ const BEHIND_MAX_MS: u64 = 60_000;
 /// A warning for operators who know systems that are restored on every node.
 const ONE_NODE: &str = "warning: restore on one node only. Each restore is a cluster of its own; the others get the records from this one.\n";
 
-/// Create the first node of a new cluster from a backup
+/// Create the first node of a new cluster from a backup or an archive
 ///
-/// It refuses while a node of the old cluster answers, and opens a gap: see `hapax gap`. The configuration is that of the new node, with a new
-/// cluster.id, the same cluster.shards, and an empty data directory. Restore on one node only, and start it; the
+/// It refuses while a node of the old cluster answers, and opens a gap: see `hapax gap`. The configuration is that of the new node, with the same
+/// cluster.id and cluster.shards, and an empty data directory. Restore on one node only, and start it; the
 /// others start with empty data directories, and join it.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -85,12 +85,37 @@ impl RestoreArgs {
         let running = runtime.block_on(restore.run(&config, world, progress))?;
         let (records, began_ms) = (manifest.records(), manifest.began_ms);
         let reached_ms = manifest.routes.iter().filter_map(|copy| copy.reached_ms).fold(began_ms, u64::min);
-        let (dir, began) = (config.node.data_dir.display(), utc(reached_ms));
+        let dir = config.node.data_dir.display();
+
+        // The backup lacks what its own cluster had lost.
+        let earlier = map.losses().and_then(|losses| losses.gaps(None).pop());
+        let missing = match earlier.as_ref().map(|gap| gap.since_ms) {
+            None => format!("work done after {} may be missing", utc(reached_ms)),
+            Some(Some(since_ms)) => {
+                format!("work done after {} may be missing", utc(since_ms.min(reached_ms)))
+            }
+            Some(None) => "work of any time may be missing".to_owned(),
+        };
+        let merge =
+            if backup.replay().is_some() { ": run `hapax gap merge` before callers return" } else { "" };
+        let unmended = earlier
+            .map(|_| format!("the cluster had lost records before, and that gap was not imported{merge}"));
+        let (changes, feeds) = backup.replay().map_or((0, &[][..]), |replay| (replay.rows, replay.feeds()));
+        let and_changes =
+            if backup.replay().is_some() { format!(" and {changes} changes") } else { String::new() };
+        let whole: String = feeds
+            .iter()
+            .map(|it| format!("shard {}: whole until {}\n", it.shard, utc(it.whole_ms)))
+            .collect();
+        let shards =
+            Vec::from_iter(feeds.iter().map(|it| json!({ "shard": it.shard, "whole_ms": it.whole_ms })));
         let text = format!(
-            "restored {records} records into {dir}; work done after {began} may be missing\n\
+            "{whole}restored {records} records{and_changes} into {dir}; {missing}\n\
              {running} claims were running, and are marked as possibly done\n"
         );
-        screen.show(&json!({ "records": records, "running": running, "began_ms": began_ms, "reached_ms": reached_ms }), &text)?;
+        screen.show(&json!({ "records": records, "running": running, "began_ms": began_ms, "reached_ms": reached_ms, "changes": changes, "shards": shards }), &text)?;
+        screen.warn(backup.replay().map_or(&[][..], |replay| replay.damage.as_slice()))?;
+        screen.warn(unmended.as_slice())?;
         screen.warn(&Vec::from_iter(manifest.routes.iter().flat_map(|copy| copy.shortfalls(began_ms))))?;
         screen.err(&format!(
             "{ONE_NODE}\nnext: start `hapax server` with the same configuration, and the other nodes with empty \
@@ -128,7 +153,7 @@ async fn check_stopped(manifest: &Manifest, map: &Map) -> anyhow::Result<()> {
         addrs.iter().zip(answers).filter(|(_, is)| *is).map(|(it, _)| it.as_str()).collect();
     ensure!(
         running.is_empty(),
-        "the cluster of this backup still answers at {}, and would grant the same keys: stop all its nodes for good first",
+        "a node with the cluster.id of this backup still answers at {}. An old one would grant the same keys: stop it for good. If it is a new one that has never served, stop it and empty its data directory",
         running.join(", ")
     );
     Ok(())

@@ -3,7 +3,7 @@
 //! Contract: nothing in the directory changes. Opening a log or an engine repairs what a crash left and quarantines what is
 //! damaged, so a data directory is checked on a copy, by the same code that a node starts with.
 
-use crate::args::IdentityArgs;
+use crate::args::{Globals, IdentityArgs};
 use crate::exit::Exit;
 use crate::render::Screen;
 use anyhow::{Context as _, ensure};
@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
-/// Check a backup, or the data directory of a stopped node
+/// Check a backup, an archive, or the data directory of a stopped node
 ///
 /// Reads every record and log entry, and changes nothing. A data directory is checked on a temporary copy, which needs as much
 /// space. Exit status: 0 if everything is intact, 1 otherwise.
@@ -32,13 +32,17 @@ use std::{fs, io};
 #[command(after_help = "\
 Examples:
   hapax verify-data /backups/monday
+  hapax verify-data s3://bucket/archive --identity key.txt --compare
   hapax verify-data /var/lib/hapax --scratch /var/tmp")]
 pub(super) struct VerifyDataArgs {
     /// Check this data directory, or the backup in this directory or at this URL
     place: OsString,
     #[command(flatten)]
     identity: IdentityArgs,
-    /// Make the copy of a data directory here; default: the system's temporary directory
+    /// Restore an archive into scratch space, and compare it with the running cluster. With TLS it needs the role reader for `*`
+    #[arg(long)]
+    pub(super) compare: bool,
+    /// Make the copy of a data directory or of an archive here; default: the system's temporary directory
     #[arg(long, value_name = "DIR")]
     scratch: Option<PathBuf>,
 }
@@ -72,6 +76,18 @@ impl Report {
 }
 
 impl VerifyDataArgs {
+    /// Compares an archive with the cluster.
+    pub(super) async fn drill(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
+        let opened = self.identity.open(&Place::parse(&self.place)?)?;
+        super::backup::drill::run(
+            opened,
+            self.scratch.clone().unwrap_or_else(std::env::temp_dir),
+            globals,
+            screen,
+        )
+        .await
+    }
+
     /// Checks the directory; blocks.
     pub(super) fn run(&self, screen: Screen) -> anyhow::Result<Exit> {
         let place = Place::parse(&self.place)?;
@@ -86,6 +102,14 @@ impl VerifyDataArgs {
             "a node replaces them from other replicas, if there are any; see docs/runbooks/damaged-records.md"
         } else {
             let (backup, manifest, _) = self.identity.open(&place)?;
+            if let Some(replay) = backup.replay() {
+                screen.warn(replay.damage.as_slice())?;
+                screen.err(&format!(
+                    "{} changes, whole until {}\n",
+                    replay.rows,
+                    crate::render::utc(manifest.began_ms)
+                ))?;
+            }
             for file in manifest.shards {
                 match backup.verify(&file, drop) {
                     Err(error) if is_store_failure(&error) => return Err(error),

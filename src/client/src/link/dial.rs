@@ -45,7 +45,11 @@ pub(crate) async fn dial(
     let cluster = origin.read().cluster;
     let (mut opened, welcome) = open(env, config, addr, cluster, deadline).await?;
     let identity = opened.identify(deadline).await?;
-    origin.write().admit(&welcome, &identity, routes.table().as_deref())?;
+    let successions = {
+        let mut origin = origin.write();
+        origin.admit(&welcome, &identity, routes.table().as_deref())?;
+        origin.successions
+    };
     let in_flight = usize::try_from(welcome.limits.in_flight).unwrap_or(usize::MAX).min(limits::IN_FLIGHT);
     let call_slots = CallSlots::new(in_flight, config.max_in_flight);
     let bounds = Bounds { call_slots, ping_after: config.ping_after, ping_timeout: config.ping_timeout };
@@ -58,7 +62,7 @@ pub(crate) async fn dial(
         env: env.clone(),
     });
     let task = env.spawn(drive(Arc::clone(&shared), taken, opened));
-    Ok(Link { queue, shared, format: format_of(welcome.version), _task: task })
+    Ok(Link { queue, shared, format: format_of(welcome.version), successions, _task: task })
 }
 
 /// Sends one request on a connection of its own, to a node of any founding or of none.

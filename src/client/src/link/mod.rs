@@ -32,6 +32,7 @@ use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::client::{ShardTable, ToClient};
 use hapax_wire::map::{Change, Map, ShardsUpdate};
 use hapax_wire::status::NodeStatus;
+use hapax_wire::version::{Addition, format_of};
 use pending::{Pending, Waiting};
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -83,6 +84,8 @@ pub(crate) struct Link {
     shared: Arc<Shared>,
     /// The newest command format that the node supports.
     format: u8,
+    /// That of the client's [`Origin`] when the node was admitted.
+    pub(crate) successions: u64,
     _task: Task,
 }
 
@@ -150,6 +153,12 @@ impl Link {
 
     /// Sends a step of a backup or a recovery.
     pub(crate) async fn admin(&self, request: AdminRequest, deadline: Instant) -> Result<AdminReply, Error> {
+        if request.is_of_archive() && self.format < format_of(Addition::Archive.version()) {
+            return Err(Error::definite(
+                ErrorCode::Version,
+                "an archive needs all nodes upgraded, and none held",
+            ));
+        }
         match self.ask(Purpose::Question, |id| Outgoing::AdminAsk { id, request }, deadline).await? {
             ToClient::AdminAnswer(answer) => Ok(answer.reply),
             ToClient::Answer(answer) => Err(refused(answer.answer)),

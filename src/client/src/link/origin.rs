@@ -1,6 +1,7 @@
 //! Which cluster a client belongs to: the cluster id and the founding of the first node that served it.
 //!
-//! Contract: a client uses no node of another founding, which would grant its keys again, and none that serves no calls.
+//! Contract: a client uses no node of another founding, which would grant its keys again, and none that serves no calls. It
+//! follows only to a founding of a higher rank, which a restore or an operator's choice has, and so never back.
 
 use crate::error::Error;
 use hapax_core::ErrorCode;
@@ -14,13 +15,17 @@ use hapax_wire::founding::FoundingId;
 pub(crate) struct Origin {
     pub(crate) cluster: Option<ClusterId>,
     founding: Option<FoundingId>,
+    /// The highest rank that the founding has shown.
+    kept_ms: u64,
+    /// How often the client has followed to another founding.
+    pub(crate) successions: u64,
     /// Whether a cluster that has stopped for another one is used, too.
     reads_stopped: bool,
 }
 
 impl Origin {
     pub(crate) fn new(cluster: Option<ClusterId>, reads_stopped: bool) -> Self {
-        Self { cluster, founding: None, reads_stopped }
+        Self { cluster, reads_stopped, ..Self::default() }
     }
 
     /// Accepts a node, whose cluster is this client's from then on. `table` is the client's.
@@ -43,6 +48,11 @@ impl Origin {
             (Some(found), Some(_)) if self.reads_stopped => found,
             (_, why) => return unavailable(why.as_deref().unwrap_or("it has no cluster")),
         };
+        if self.founding.is_some_and(|known| known != found) && identity.kept_ms > self.kept_ms {
+            self.founding = Some(found);
+            self.successions += 1;
+        }
+
         let known = self.founding.unwrap_or(found);
         // A node that joined under an earlier version does not know the id of its cluster.
         let is_member = table.is_some_and(|table| table.nodes.iter().any(|node| node.id == welcome.node));
@@ -53,6 +63,7 @@ impl Origin {
             ));
         }
         (self.cluster, self.founding) = (Some(welcome.cluster), Some(known.max(found)));
+        self.kept_ms = self.kept_ms.max(identity.kept_ms);
         Ok(())
     }
 }
@@ -62,7 +73,7 @@ mod tests {
     use super::*;
     use hapax_wire::client::{Limits, NodeEntry};
 
-    /// Whether a client that knows node 1 accepts a node of this founding.
+    /// Whether a client that knows node 1 accepts a node of this founding, whose hundreds are its rank.
     fn admits(origin: &mut Origin, node: u64, founding: u64, is_stopped: bool) -> bool {
         let welcome = Welcome {
             version: 4,
@@ -72,8 +83,11 @@ mod tests {
             table_version: 1,
             limits: Limits::default(),
         };
-        let identity =
-            Identity { founding: Some(FoundingId(founding)), unavailable: is_stopped.then(String::new) };
+        let identity = Identity {
+            founding: Some(FoundingId(founding)),
+            unavailable: is_stopped.then(String::new),
+            kept_ms: founding / 100,
+        };
         let nodes =
             vec![NodeEntry { id: 1, name: String::new(), client_addr: String::new(), zone: String::new() }];
         origin.admit(&welcome, &identity, Some(&ShardTable { version: 1, shards: Vec::new(), nodes })).is_ok()
@@ -94,6 +108,15 @@ mod tests {
         assert!(admits(&mut origin, 2, 0, false) && admits(&mut origin, 1, 5, false));
         assert!(admits(&mut origin, 1, 0, false) && !admits(&mut origin, 3, 0, false));
         assert!(!admits(&mut origin, 1, 9, false));
+    }
+
+    #[test]
+    fn a_client_follows_to_a_successor_that_serves_and_never_back() {
+        let mut origin = Origin::default();
+        assert!(admits(&mut origin, 1, 5, false) && !admits(&mut origin, 2, 209, true));
+        assert!(admits(&mut origin, 1, 5, false) && admits(&mut origin, 2, 209, false));
+        assert!([5, 105, 208].into_iter().all(|founding| !admits(&mut origin, 1, founding, false)));
+        assert_eq!(origin.successions, 1);
     }
 
     #[test]

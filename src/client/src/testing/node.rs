@@ -80,7 +80,10 @@ impl Calls {
             ToServer::TableAsk(ask) => ToClient::Table(wire::Table { id: ask.id, table: table() }),
             ToServer::InitAsk(ask) => ToClient::InitAnswer(wire::InitAnswer {
                 id: ask.id,
-                reply: InitReply::Identity(Identity { founding: Some(FoundingId::FIRST), unavailable: None }),
+                reply: InitReply::Identity(Identity {
+                    founding: Some(FoundingId::FIRST),
+                    ..Identity::default()
+                }),
             }),
             ToServer::Ping(ping) => ToClient::Pong(wire::Pong { nonce: ping.nonce }),
             ToServer::StatusAsk(ask) => ToClient::Status(wire::Status { id: ask.id, status: status() }),

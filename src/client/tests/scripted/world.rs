@@ -339,7 +339,7 @@ fn hear(world: &World, node: usize, conn: u64, message: ToServer, say: &mpsc::Un
         ToServer::InitAsk(ask) => {
             // A node may push its tables at any moment.
             tell(ToClient::ChildTable(wire::ChildTable { version: 0, modulus: 1, shards: Vec::new() }));
-            let identity = Identity { founding: Some(FoundingId::FIRST), unavailable: None };
+            let identity = Identity { founding: Some(FoundingId::FIRST), ..Identity::default() };
             tell(ToClient::InitAnswer(wire::InitAnswer { id: ask.id, reply: InitReply::Identity(identity) }));
         }
         ToServer::Cancel(cancel) => world.note(Event::Cancel { conn, id: cancel.id }),

@@ -4,6 +4,7 @@ use futures_util::future::join_all;
 use hapax_core::formats::FormatRules;
 use hapax_core::regions::{Duty, ShardRoute};
 use hapax_core::split::Attempt;
+use hapax_raft::shard::consensus::retained_log::ARCHIVE_FEED;
 use hapax_raft::shard::context::Context;
 use hapax_raft::shard::replica::Replica;
 use hapax_wire::ids::NodeId;
@@ -54,11 +55,13 @@ async fn has_map(context: &Context, node: NodeId, attempt: Attempt) -> bool {
     matches!(link.ask(ask, 64, CONFIRM_TIMEOUT).await, Ok(PeerBody::MapReply(_)))
 }
 
-/// The region whose feed still needs the leftovers, if one does. Without them it must scan both shards (P13).
-pub(super) fn unforked_region(parent: &Replica) -> Option<String> {
+/// Whose feed still needs the leftovers, if one does. Without them it must read both shards again (P13).
+pub(super) fn unforked_feed(parent: &Replica) -> Option<String> {
     let split = parent.state().applied.lock().split.get().filter(|it| it.has_all_leftovers()).cloned()?;
-    let is_behind = |route: &&ShardRoute| {
-        parent.state().retained_log.of_feed(route.route.id).is_some_and(|kept| kept + 1 < split.since)
-    };
-    fed_routes(parent).iter().find(is_behind).map(|it| it.route.region(it.side.other()).to_owned())
+    let is_behind =
+        |feed| parent.state().retained_log.of_feed(feed).is_some_and(|kept| kept + 1 < split.since);
+    match fed_routes(parent).iter().find(|it| is_behind(it.route.id)) {
+        Some(it) => Some(format!("the region {}", it.route.region(it.side.other()))),
+        None => is_behind(ARCHIVE_FEED).then(|| "the archive".to_owned()),
+    }
 }

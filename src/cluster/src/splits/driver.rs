@@ -186,9 +186,9 @@ impl Driver {
     }
 
     fn wait_for_feeds(&mut self, parent: &Replica) -> Result<(), Waits> {
-        match conditions::unforked_region(parent) {
-            Some(region) if self.unforked_since.get_or_insert_with(Instant::now).elapsed() < FORK_TIMEOUT => {
-                Err(format!("the feed of the region {region}"))
+        match conditions::unforked_feed(parent) {
+            Some(whose) if self.unforked_since.get_or_insert_with(Instant::now).elapsed() < FORK_TIMEOUT => {
+                Err(format!("the feed of {whose}"))
             }
             _ => Ok(()),
         }

@@ -44,6 +44,9 @@ pub struct ClientTable {
     /// Whether it may read status and metrics.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub monitor: bool,
+    /// Whether it may follow the cluster for an archive, which can open a gap. It needs the role reader for `*` too.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub archiver: bool,
     /// Its bearer tokens; at most two.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tokens: Vec<String>,
@@ -127,7 +130,7 @@ impl ClientTable {
                 scopes.push((role, Scope::new(text).map_err(at)?));
             }
         }
-        Ok(Client { scopes: scopes.into(), monitor: self.monitor, rate: self.rate })
+        Ok(Client { scopes: scopes.into(), monitor: self.monitor, archiver: self.archiver, rate: self.rate })
     }
 }
 

@@ -13,6 +13,7 @@ use hapax_wire::limits;
 use hapax_wire::map::Map;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -29,6 +30,8 @@ pub struct Keeper {
     changes: watch::Sender<()>,
     /// The record that is on disk.
     saved: watch::Sender<Record>,
+    /// That of the rank, for each HTTP request.
+    kept_ms: AtomicU64,
 }
 
 struct Inner {
@@ -111,6 +114,7 @@ impl Keeper {
             stopped: watch::Sender::new(false),
             changes: watch::Sender::new(()),
             saved: watch::Sender::default(),
+            kept_ms: AtomicU64::new(0),
         }
     }
 
@@ -155,6 +159,12 @@ impl Keeper {
     #[must_use]
     pub fn id(&self) -> Option<FoundingId> {
         self.inner.lock().state.side.as_ref().map(Side::id)
+    }
+
+    /// The [rank](hapax_wire::founding::Rank::kept_ms) of the cluster's founding.
+    #[must_use]
+    pub fn kept_ms(&self) -> u64 {
+        self.kept_ms.load(Ordering::Relaxed)
     }
 
     /// Takes what a peer says into account.
@@ -288,6 +298,7 @@ impl Keeper {
         let watched = |inner: &Inner| (inner.record(), inner.state.permit.clone(), inner.contacts.len());
         let before = watched(&inner);
         let result = change(&mut inner);
+        self.kept_ms.store(inner.record().rank.kept_ms, Ordering::Relaxed);
         let reason = inner.stop_reason();
         if self.is_stopped() != reason.is_some() {
             self.stopped.send_replace(reason.is_some());

@@ -35,10 +35,11 @@ impl Record {
         Self { rank: Rank { kept_ms: 0, founding }, ..Self::default() }
     }
 
-    /// For a node that is restored from a backup now.
+    /// For a node that is restored from a backup now, with this [rank](Rank::kept_ms).
     #[must_use]
-    pub fn restored(node: NodeId, now_ms: u64) -> Self {
-        Self { is_fresh_restore: true, ..Self::founded([node], now_ms) }
+    pub fn restored(node: NodeId, now_ms: u64, kept_ms: u64) -> Self {
+        let rank = Rank { kept_ms, ..Self::founded([node], now_ms).rank };
+        Self { rank, yielded_to: None, is_fresh_restore: true }
     }
 
     /// Reads the record of a data directory that has a map.

@@ -4,24 +4,20 @@
 //! that this region has changed after the cursor, found in the log or, if that is purged, by a scan. It reports a seal only once
 //! every change before that is sent. A feed for another slice than the shard has is [forked](crate::rules::fork).
 
+use super::log_walk::{AppliedLog, Walked, has_records_of, index_of};
 use crate::leaders;
 use crate::local::{LocalRegion, millis};
 use crate::refusals::unavailable;
 use crate::rules::fork::{self, Fork};
 use hapax_core::formats::FormatRules;
-use hapax_core::regions::{Losses, RegionVerb, ShardRoute, Side};
-use hapax_core::split::{ShardSplit, Slice};
+use hapax_core::regions::{RegionVerb, ShardRoute, Side};
+use hapax_core::split::Slice;
 use hapax_core::{
-    Address, Batch, ClockLag, Command, ErrorCode, LogTime, META_SHARD, Record, Refusal, Token, Verb,
-    WallTime, protect,
+    Address, ClockLag, Command, ErrorCode, LogTime, META_SHARD, Record, Refusal, Token, Verb, WallTime,
+    protect,
 };
-use hapax_raft::base::codec::decode_payload;
-use hapax_raft::base::types::Payload;
 use hapax_raft::shard::consensus::state::ReplicaState;
 use hapax_raft::shard::replica::Replica;
-use hapax_store::address_map::AddressSet;
-use hapax_store::codec::batch::decode_batch;
-use hapax_store::log::{GroupLog, LogEntry, LogError};
 use hapax_store::records::{AppliedMeta, PageSize};
 use hapax_wire::peer::routes::{FeedPull, RoutesReply, Task};
 use hapax_wire::region::{Cursor, FeedBatch, FeedEnd, RegionReply, Scan};
@@ -75,8 +71,7 @@ pub(crate) async fn batch(
     leaders::confirm(replica).await?;
     let meta = state.records.applied();
     let route = route_in(&meta, &ask)?.clone();
-    let declared = region.context().map.now().losses().and_then(Losses::declared).map(|gap| gap.end);
-    let seeded = region.seeded(state.shard).max(route.set_back_at.max(declared).unwrap_or_default());
+    let seeded = region.last_loss(state.shard).max(route.set_back_at.unwrap_or_default());
 
     let own =
         meta.split.served(state.shard, founded).ok_or_else(|| unavailable("the shard is being split"))?;
@@ -88,6 +83,7 @@ pub(crate) async fn batch(
     let generation = route.generation;
     let end = FeedEnd { held_ms, sealed: route.reported_seal() };
     let log = region.context().log.group(replica.placement().log_group());
+    let log = AppliedLog { log, last: index_of(&meta), bytes_max: LOG_BYTES_MAX };
     let is_unmerged = pull.may_scan && pull.cursor.scan.is_none();
     let lag = state.lag().unwrap_or_default();
     let source = Source { state: Arc::clone(&state), log, meta, lag, route, seeded, asked, is_unmerged };
@@ -127,18 +123,6 @@ pub(crate) async fn batch(
     }
 }
 
-/// Whether a shard has dropped no record of a slice that it has had.
-fn has_records_of(split: &ShardSplit, slice: Slice) -> bool {
-    split.get().is_none_or(|it| {
-        it.slice == slice
-            || (it.has_all_leftovers() && slice.halves().is_some_and(|[kept, _]| kept == it.slice))
-    })
-}
-
-fn index_of(meta: &AppliedMeta) -> u64 {
-    meta.position.map_or(0, |position| position.index)
-}
-
 /// The route that is pulled, once the shard has seen the generation of the request.
 fn route_in<'a>(meta: &'a AppliedMeta, ask: &FeedPull) -> Result<&'a ShardRoute, Refusal> {
     use hapax_core::regions::Duty;
@@ -153,14 +137,6 @@ fn route_in<'a>(meta: &'a AppliedMeta, ask: &FeedPull) -> Result<&'a ShardRoute,
             Ok(it)
         }
         _ => Err(unavailable("the shard does not have the route in this generation")),
-    }
-}
-
-/// An entry's commands; one that has none has no time either.
-fn batch_of(entry: &LogEntry) -> Result<Batch, String> {
-    match decode_payload(&entry.payload).map_err(|error| error.to_string())? {
-        Payload::Normal(it) => decode_batch(&it.0).map_err(|error| error.to_string()),
-        _ => Ok(Batch::default()),
     }
 }
 
@@ -183,7 +159,7 @@ enum Part {
 /// A shard as of one applied position. Its records may be newer, which does no harm.
 struct Source {
     state: Arc<ReplicaState>,
-    log: GroupLog,
+    log: AppliedLog,
     meta: AppliedMeta,
     lag: ClockLag,
     route: ShardRoute,
@@ -219,11 +195,7 @@ impl Source {
     }
 
     fn part_after(&self, cursor: Cursor, fork: Fork, is_scan: bool) -> Result<Part, String> {
-        if cursor.index > index_of(&self.meta) {
-            return Ok(Part::SetBack);
-        }
-        let (index, own) = (cursor.index, self.entry_at(cursor.index)?);
-        if cursor.entry.zip(own).is_some_and(|(theirs, own)| theirs != own) {
+        if self.log.lacks(&cursor)? {
             return Ok(Part::SetBack);
         }
 
@@ -245,7 +217,7 @@ impl Source {
             (Fork::Own, Some(_)) if is_scan => self.scan(cursor)?,
             (Fork::Own, Some(_)) => (Vec::new(), cursor, false),
         };
-        next.entry = if next.index == index { own } else { self.entry_at(next.index)? };
+        next.entry = self.entry_at(next.index)?;
         Ok(Part::Records { records, next, is_all })
     }
 
@@ -254,11 +226,7 @@ impl Source {
         if !self.route.feeds_positions() {
             return Ok(None);
         }
-        match self.log.read(index, index + 1, LOG_BYTES_MAX) {
-            Err(LogError::Purged { .. }) => Ok(None),
-            Err(error) => Err(error.to_string()),
-            Ok(entries) => entries.first().map(|it| Ok((it.term, batch_of(it)?.time))).transpose(),
-        }
+        self.log.entry_at(index)
     }
 
     fn side(&self) -> Side {
@@ -305,41 +273,28 @@ impl Source {
     }
 
     fn follow_log(&self, mut cursor: Cursor) -> Result<Changes, String> {
-        let last = index_of(&self.meta);
-        let entries = match (cursor.index < last)
-            .then(|| self.log.read(cursor.index + 1, last + 1, LOG_BYTES_MAX))
-        {
-            None => Vec::new(),
-            Some(Err(LogError::Purged { .. })) => {
+        let (mut records, mut bytes, position) = (Vec::new(), 0, cursor.position);
+        let take = |address: Address| {
+            if records.len() >= BATCH.rows || bytes >= BATCH.bytes {
+                return Ok(false);
+            }
+            let stored = self.state.record(&address).map_err(|error| error.to_string())?;
+            // Most merges are no change of this region, and neither is a refused command.
+            if let Some(record) = stored.and_then(|record| self.changed_since(&record, position)) {
+                records.push((address, record));
+                bytes += records.last().map_or(0, size_bytes);
+            }
+            Ok(true)
+        };
+
+        match self.log.walk(&mut cursor, |command| self.may_change(command), take)? {
+            Walked::All => Ok((records, Cursor { position: self.next_position(), ..cursor }, true)),
+            Walked::Part => Ok((records, cursor, false)),
+            Walked::Purged => {
                 let (shard, route) = (self.state.shard, &self.route.route.prefix);
                 tracing::info!(shard, %route, "the log is purged past the cursor of a feed, which scans the records");
-                return Ok((Vec::new(), self.scan_from(cursor.position), false));
+                Ok((Vec::new(), self.scan_from(position), false))
             }
-            Some(entries) => entries.map_err(|error| error.to_string())?,
-        };
-        let (mut records, mut bytes, mut seen) = (Vec::new(), 0, AddressSet::default());
-        for entry in entries {
-            for command in batch_of(&entry)?.commands.into_iter().skip(cursor.skip as usize) {
-                if records.len() >= BATCH.rows || bytes >= BATCH.bytes {
-                    return Ok((records, cursor, false));
-                }
-                cursor.skip += 1;
-                if !self.may_change(&command) || !seen.insert(command.address.clone()) {
-                    continue;
-                }
-                let stored = self.state.record(&command.address).map_err(|error| error.to_string())?;
-                // Most merges are no change of this region, and neither is a refused command.
-                if let Some(record) = stored.and_then(|record| self.changed_since(&record, cursor.position)) {
-                    records.push((command.address, record));
-                    bytes += records.last().map_or(0, size_bytes);
-                }
-            }
-            (cursor.index, cursor.skip) = (entry.index, 0);
         }
-        let is_all = cursor.index == last;
-        if is_all {
-            cursor.position = self.next_position();
-        }
-        Ok((records, cursor, is_all))
     }
 }

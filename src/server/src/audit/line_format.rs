@@ -196,6 +196,12 @@ impl Entry {
         Self { verb: Some("admin"), reason: Some(request.to_string()), ..Self::asked_by(principal, origin) }
     }
 
+    /// A gap that the follower of an archive has opened.
+    pub(crate) fn set_back(principal: &Principal, origin: &Origin) -> Self {
+        let reason = Some("the archive shows that the cluster was set back".to_owned());
+        Self { verb: Some("gap_declare"), reason, ..Self::asked_by(principal, origin) }
+    }
+
     /// Whether that step was accepted.
     pub(crate) fn accepted(asked: Self, refusal: Option<&Refusal>) -> Self {
         let reply = Some(refusal.map_or("accepted", |refusal| refusal.code.name()));

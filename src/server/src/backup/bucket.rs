@@ -11,7 +11,7 @@ use object_store::azure::MicrosoftAzureBuilder;
 use object_store::buffered::BufWriter;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::path::Path;
-use object_store::{ObjectStore, ObjectStoreExt as _, PutMode, PutPayload};
+use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode};
 use std::io::{self, BufRead, Read, Write};
 use std::sync::{Arc, LazyLock};
 use std::{fmt, mem, thread};
@@ -84,8 +84,18 @@ impl Bucket {
         Ok(wait(self.store.list(Some(&self.prefix)).try_next())?.is_none())
     }
 
-    pub(super) fn create_empty(&self, name: &str) -> io::Result<()> {
-        wait(self.store.put_opts(&self.path(name), PutPayload::new(), PutMode::Create.into())).map(drop)
+    pub(super) fn files(&self, after: &str) -> io::Result<Vec<(String, u64)>> {
+        let objects: Vec<_> =
+            wait(self.store.list_with_offset(Some(&self.prefix), &self.path(after)).try_collect())?;
+        let file = |object: ObjectMeta| {
+            let name = object.location.filename().filter(|name| self.path(name) == object.location)?;
+            Some((name.to_owned(), object.size))
+        };
+        Ok(objects.into_iter().filter_map(file).collect())
+    }
+
+    pub(super) fn create_new(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        wait(self.store.put_opts(&self.path(name), bytes.to_vec().into(), PutMode::Create.into())).map(drop)
     }
 
     pub(super) fn put(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
@@ -98,6 +108,15 @@ impl Bucket {
 
     pub(super) fn delete(&self, name: &str) -> io::Result<()> {
         wait(self.store.delete(&self.path(name)))
+    }
+
+    pub(super) fn delete_each(&self, names: Vec<String>) -> io::Result<()> {
+        let paths = Vec::from_iter(names.iter().map(|name| Ok(self.path(name))));
+        wait(
+            self.store
+                .delete_stream(futures_util::stream::iter(paths).boxed())
+                .try_for_each(async |_| Ok(())),
+        )
     }
 
     pub(super) fn delete_all(&self) -> io::Result<()> {
@@ -217,12 +236,16 @@ fn block_on<T: Send>(call: impl Future<Output = T> + Send) -> io::Result<T> {
 
 /// The library's text repeats most of its causes, but not the last one, such as a refused connection.
 fn failed(error: object_store::Error) -> io::Error {
-    let (is_missing, text) = (matches!(error, object_store::Error::NotFound { .. }), error.to_string());
+    let kind = match error {
+        object_store::Error::NotFound { .. } => Some(io::ErrorKind::NotFound),
+        object_store::Error::AlreadyExists { .. } => Some(io::ErrorKind::AlreadyExists),
+        _ => None,
+    };
+    let text = error.to_string();
     let cause = anyhow::Error::new(error).root_cause().to_string();
     let text = if text.contains(&cause) { text } else { format!("{text}: {cause}") };
-    if is_missing {
-        io::Error::new(io::ErrorKind::NotFound, text)
-    } else {
-        io::Error::other(StoreFailure(text))
+    match kind {
+        Some(kind) => io::Error::new(kind, text),
+        None => io::Error::other(StoreFailure(text)),
     }
 }

@@ -5,6 +5,7 @@
 use age::stream::StreamWriter;
 use age::{DecryptError, Decryptor, Encryptor, Identity, IdentityFile, Recipient, pq, x25519};
 use anyhow::{Context as _, anyhow, ensure};
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _, Write};
 use std::path::Path;
@@ -14,7 +15,7 @@ const KEY_FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The keys to which files are encrypted; at least one.
 #[derive(Clone)]
-pub struct PublicKeys(Arc<[Box<dyn Recipient + Send + Sync>]>);
+pub struct PublicKeys(Arc<[Box<dyn Recipient + Send + Sync>]>, String);
 
 /// The keys with which files are read.
 #[derive(Clone)]
@@ -23,10 +24,18 @@ pub struct PrivateKeys(Arc<[Box<dyn Identity + Send + Sync>]>);
 impl PublicKeys {
     /// Parses keys as `age-keygen` prints them.
     pub fn parse(texts: &[String]) -> anyhow::Result<Self> {
-        let keys = Self(texts.iter().map(|text| public_key(text.trim())).collect::<anyhow::Result<_>>()?);
+        let texts = BTreeSet::from_iter(texts.iter().map(|text| text.trim()));
+        let digest = crate::text::sha256(String::from_iter(texts.iter().copied()).as_bytes());
+        let keys = Self(texts.into_iter().map(public_key).collect::<anyhow::Result<_>>()?, digest);
         // Not every two kinds of key go together.
         keys.encrypt(io::sink())?;
         Ok(keys)
+    }
+
+    /// The same for the same keys, in any order.
+    #[must_use]
+    pub fn digest(&self) -> String {
+        self.1.clone()
     }
 
     pub(super) fn encrypt<W: Write>(&self, file: W) -> io::Result<StreamWriter<W>> {

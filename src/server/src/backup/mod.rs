@@ -6,6 +6,7 @@
 //!
 //! The files' slices have each address exactly once. They need not fit the map, since shards may split while they are saved.
 
+pub mod archive;
 mod bucket;
 pub mod clock_lags;
 mod encryption;
@@ -14,6 +15,7 @@ mod outline;
 pub mod parallel;
 mod place;
 pub mod routes;
+mod scratch;
 pub mod series;
 mod shard_file;
 mod write;
@@ -23,12 +25,15 @@ pub use encryption::{PrivateKeys, PublicKeys};
 pub use manifest::{Manifest, ShardFile};
 pub use outline::Outline;
 pub use place::Place;
+pub use scratch::{Scratch, ScratchCursor};
 pub use write::{NewBackup, Origin};
 
 use crate::text::sha256;
 use anyhow::{Context as _, bail, ensure};
+use archive::{Archive, OnDamage, Replay};
 use hapax_wire::map::{MAP_BYTES_MAX, Map};
 use std::io::{self, BufRead, Read as _};
+use std::sync::Arc;
 
 const MANIFEST: &str = "manifest.json";
 const MANIFEST_BYTES_MAX: usize = 1 << 20;
@@ -40,18 +45,45 @@ pub struct Backup {
     place: Place,
     /// Set if it is encrypted.
     keys: Option<PrivateKeys>,
+    /// Set if it is the base of an archive.
+    replay: Option<Arc<Replay>>,
 }
 
 impl Backup {
-    /// Reads the manifest, and the map that it names. Only an encrypted backup needs the keys.
-    pub fn open(place: &Place, keys: Option<PrivateKeys>) -> anyhow::Result<(Self, Manifest, Map)> {
+    /// Reads the manifest, and the map that it names; of an archive, those after its newest chain. Only an encrypted backup needs
+    /// the keys.
+    pub fn open(
+        place: &Place,
+        keys: Option<PrivateKeys>,
+        on_damage: OnDamage,
+    ) -> anyhow::Result<(Self, Manifest, Map)> {
+        let archive = Archive::at(place.clone());
+        let Some(head) = archive.head()? else { return Self::open_files(place, keys) };
+        let chain = head.header.restorable().with_context(|| {
+            let why = head.damage.as_deref().unwrap_or("its follower has not finished one");
+            format!("the archive {place} has no base: {why}")
+        })?;
+        archive.open(&head, chain, keys, on_damage)
+    }
+
+    /// The changes that follow it, if it is of an archive.
+    #[must_use]
+    pub fn replay(&self) -> Option<&Arc<Replay>> {
+        self.replay.as_ref()
+    }
+
+    fn clear(place: &Place) -> Self {
+        Self { place: place.clone(), keys: None, replay: None }
+    }
+
+    fn open_files(place: &Place, keys: Option<PrivateKeys>) -> anyhow::Result<(Self, Manifest, Map)> {
         let text = clear_manifest(place)?;
         if !manifest::is_of_encrypted(&text)? {
-            return Self { place: place.clone(), keys: None }.with_manifest(&text);
+            return Self::clear(place).with_manifest(&text);
         }
 
         ensure!(keys.is_some(), "{place} is encrypted: give the file of its private key with --identity");
-        let backup = Self { place: place.clone(), keys };
+        let backup = Self { keys, ..Self::clear(place) };
         let text = backup.read(MANIFEST, MANIFEST_BYTES_MAX).with_context(|| backup.shown(MANIFEST))?;
         backup.with_manifest(&text)
     }
@@ -63,7 +95,7 @@ impl Backup {
             return serde_json::from_slice(&text).context(MANIFEST);
         }
 
-        let (_, manifest, map) = Self { place: place.clone(), keys: None }.with_manifest(&text)?;
+        let (_, manifest, map) = Self::clear(place).with_manifest(&text)?;
         let files = manifest.shards.iter().map(|file| (shard_name(file.shard), file.bytes)).collect();
         Ok(Outline::of(&manifest, &map, files))
     }
@@ -90,7 +122,9 @@ impl Backup {
     /// Verifies that a shard's file is the one that the manifest describes. `progress` gets the size of each part that was read.
     pub fn verify(&self, file: &ShardFile, progress: impl Fn(u64)) -> anyhow::Result<()> {
         let shown = self.shown(&shard_name(file.shard));
-        let read = || shard_file::verify(file.shard, self.chunks(file.shard, progress)?, &mut io::sink());
+        let read = || {
+            shard_file::verify(file.shard, self.chunks(file.shard, progress)?, &mut io::sink(), |_, _| Ok(()))
+        };
         let found = read().with_context(|| shown.clone())?;
         ensure!(found == *file, "{shown} does not match {MANIFEST}: it may belong to another backup");
         Ok(())
@@ -123,14 +157,16 @@ pub fn is_store_failure(error: &anyhow::Error) -> bool {
 }
 
 fn clear_manifest(place: &Place) -> anyhow::Result<Vec<u8>> {
-    let clear = Backup { place: place.clone(), keys: None };
+    let clear = Backup::clear(place);
     match clear.read(MANIFEST, MANIFEST_BYTES_MAX) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             let mut below = place.children()?.into_iter().map(|name| place.join(&name));
-            if let Some(last) = below.rfind(|it| it.has(MANIFEST).is_ok_and(|has| has)) {
+            let is_archive =
+                |place: &Place| Archive::at(place.clone()).list(0).is_ok_and(|it| !it.is_empty());
+            if let Some(last) = below.rfind(|it| it.has(MANIFEST).is_ok_and(|has| has) || is_archive(it)) {
                 bail!("{place} is not a backup, but holds some: name one, such as {last}");
             }
-            bail!("{place} has no {MANIFEST}: it is not a backup, or the backup did not finish")
+            bail!("{place} has no {MANIFEST}: it is not a backup or an archive, or the backup did not finish")
         }
         text => text.with_context(|| clear.shown(MANIFEST)),
     }

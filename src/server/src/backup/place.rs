@@ -87,15 +87,42 @@ impl Place {
         matches!(self, Self::Directory(dir) if dir.is_symlink())
     }
 
-    /// Makes the place, with an empty file in it. Of several callers, one succeeds.
-    pub(super) fn begin(&self, name: &str) -> io::Result<()> {
+    /// The files directly below whose names sort after this one, with their sizes. An absent place has none.
+    pub(super) fn files(&self, after: &str) -> io::Result<Vec<(String, u64)>> {
+        let dir = match self {
+            Self::Directory(dir) if dir.try_exists()? => dir,
+            Self::Directory(_) => return Ok(Vec::new()),
+            Self::Bucket(bucket) => return bucket.files(after),
+        };
+
+        // One may be deleted meanwhile.
+        let entries = fs::read_dir(dir)?.collect::<io::Result<Vec<_>>>()?.into_iter();
+        let file = |entry: fs::DirEntry| {
+            let name = entry.file_name().into_string().ok().filter(|name| name.as_str() > after)?;
+            Some((name, entry.metadata().map_or(1, |it| it.len())))
+        };
+        Ok(entries.filter_map(file).collect())
+    }
+
+    /// Makes the place, unless it is there.
+    pub(super) fn make(&self) -> io::Result<()> {
+        let Self::Directory(dir) = self else { return Ok(()) };
+        let missing = dir.ancestors().take_while(|it| !it.exists()).count();
+        DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
+        dir.canonicalize()?.ancestors().skip(1).take(missing).try_for_each(|parent| RealDisk.sync_dir(parent))
+    }
+
+    /// Writes a small file, whole or not at all, unless the name is taken. Of several callers, at most one succeeds.
+    pub(super) fn create_new(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
         match self {
             Self::Directory(dir) => {
-                DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
-                File::options().write(true).create_new(true).mode(0o600).open(dir.join(name))?;
-                dir.canonicalize()?.parent().map_or(Ok(()), |parent| RealDisk.sync_dir(parent))
+                let mut file = tempfile::NamedTempFile::new_in(dir)?;
+                file.write_all(bytes)?;
+                file.as_file().sync_all()?;
+                file.persist_noclobber(dir.join(name))?;
+                RealDisk.sync_dir(dir)
             }
-            Self::Bucket(bucket) => bucket.create_empty(name),
+            Self::Bucket(bucket) => bucket.create_new(name, bytes),
         }
     }
 
@@ -145,6 +172,13 @@ impl Place {
         match self {
             Self::Directory(dir) => fs::remove_file(dir.join(name)).and_then(|()| RealDisk.sync_dir(dir)),
             Self::Bucket(bucket) => bucket.delete(name),
+        }
+    }
+
+    pub(super) fn delete_each(&self, names: Vec<String>) -> io::Result<()> {
+        match self {
+            Self::Directory(dir) => names.iter().try_for_each(|name| fs::remove_file(dir.join(name))),
+            Self::Bucket(bucket) => bucket.delete_each(names),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::manifest::ShardFile;
 use anyhow::ensure;
+use hapax_core::{Address, LogTime, Record};
 use hapax_store::records::SnapshotReader;
 use hapax_store::records::snapshot::CHUNK_BYTES_MAX;
 use sha2::{Digest as _, Sha256};
@@ -16,19 +17,22 @@ pub(super) fn chunks(
     std::iter::from_fn(move || Some(next_chunk(&mut file).transpose()?.inspect(&report)))
 }
 
-/// Verifies every record, and writes the file's bytes to `copy`.
+/// Verifies every record, and writes the file's bytes to `copy`. `observe` gets the shard's own records, with its log time.
 pub(super) fn verify(
     shard: u32,
     chunks: impl Iterator<Item = io::Result<Vec<u8>>>,
     copy: &mut impl Write,
+    mut observe: impl FnMut(LogTime, Vec<(Address, Record)>) -> anyhow::Result<()>,
 ) -> anyhow::Result<ShardFile> {
     let (mut reader, mut hash, mut bytes) = (SnapshotReader::new(shard), Sha256::new(), 0);
     let mut records = 0;
     for chunk in chunks {
         let chunk = chunk?;
-        let rows = reader.read(&chunk)?;
+        let mut rows = reader.read(&chunk)?;
         if let Some(meta) = reader.meta() {
-            records += rows.iter().filter(|(address, _)| meta.split.owns(address)).count() as u64;
+            rows.retain(|(address, _)| meta.split.owns(address));
+            records += rows.len() as u64;
+            observe(meta.time, rows)?;
         }
         for part in [u32::try_from(chunk.len())?.to_le_bytes().as_slice(), &chunk] {
             hash.update(part);

@@ -9,8 +9,11 @@ use crate::text::sha256;
 use anyhow::{Context as _, ensure};
 use hapax_wire::founding::FoundingId;
 use hapax_wire::map::Map;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::io::{BufRead, Write};
+use std::io::{self, BufRead, Write};
+use std::sync::Arc;
+use xxhash_rust::xxh3::Xxh3;
 
 /// The cluster that a backup is of.
 pub struct Origin<'a> {
@@ -27,6 +30,23 @@ pub struct Origin<'a> {
 pub struct NewBackup {
     place: Place,
     keys: Option<PublicKeys>,
+    /// The hash of each file as it is stored.
+    written: Arc<Mutex<BTreeMap<String, u128>>>,
+}
+
+/// Hashes what passes.
+struct Hashing<W>(W, Xxh3);
+
+impl<W: Write> Write for Hashing<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let written = self.0.write(bytes)?;
+        self.1.update(&bytes[..written]);
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
 }
 
 impl NewBackup {
@@ -38,15 +58,16 @@ impl NewBackup {
         );
         // Two commands that found it empty must not mix their files.
         place
-            .begin(&stored_name(MAP, keys.is_some()))
+            .make()
+            .and_then(|()| place.create_new(&stored_name(MAP, keys.is_some()), b""))
             .with_context(|| format!("cannot begin a backup in {place}"))?;
-        Ok(Self { place, keys })
+        Ok(Self { place, keys, written: Arc::default() })
     }
 
     /// Saves the export of a shard, in the place of any earlier try.
     pub fn save_shard(&self, shard: u32, export: impl BufRead) -> anyhow::Result<ShardFile> {
         self.write(&shard_name(shard), |mut file| {
-            shard_file::verify(shard, shard_file::chunks(export, drop), &mut file)
+            shard_file::verify(shard, shard_file::chunks(export, drop), &mut file, |_, _| Ok(()))
         })
     }
 
@@ -81,6 +102,20 @@ impl NewBackup {
         Ok(manifest)
     }
 
+    /// Checks that the place gives back what was written.
+    pub fn read_back(&self) -> anyhow::Result<()> {
+        let written = self.written.lock().clone();
+        for (name, hash) in written {
+            let (shown, mut read) = (self.place.join(&name), Hashing(io::sink(), Xxh3::new()));
+            self.place
+                .open(&name)
+                .and_then(|mut file| io::copy(&mut file, &mut read))
+                .with_context(|| shown.to_string())?;
+            ensure!(read.1.digest128() == hash, "{shown} is not what was written");
+        }
+        super::Backup::outline(&self.place).map(drop)
+    }
+
     fn encrypted_sizes(&self, manifest: &Manifest) -> anyhow::Result<BTreeMap<String, u64>> {
         let names = manifest
             .shards
@@ -98,7 +133,8 @@ impl NewBackup {
         name: &str,
         fill: impl FnOnce(&mut dyn Write) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
-        let mut file = self.place.create(&stored_name(name, self.keys.is_some()))?;
+        let name = stored_name(name, self.keys.is_some());
+        let mut file = Hashing(self.place.create(&name)?, Xxh3::new());
         let filled = match &self.keys {
             None => fill(&mut file)?,
             Some(keys) => {
@@ -108,7 +144,8 @@ impl NewBackup {
                 filled
             }
         };
-        file.finish()?;
+        file.0.finish()?;
+        self.written.lock().insert(name, file.1.digest128());
         Ok(filled)
     }
 }

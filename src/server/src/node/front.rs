@@ -19,6 +19,7 @@ use hapax_wire::client::init::{Identity, InitReply, InitRequest, Report};
 use hapax_wire::client::{ChildTable, ShardTable};
 use hapax_wire::map::{Change, ShardsUpdate};
 use hapax_wire::status::{EngineStatus, NodeStatus};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -177,10 +178,10 @@ impl Service for Front {
 
     fn identity(&self) -> Identity {
         let Some((node, _)) = self.running.get() else {
-            return Identity { founding: None, unavailable: Some(self.not_yet().text) };
+            return Identity { unavailable: Some(self.not_yet().text), ..Identity::default() };
         };
         let founding = &node.context().founding;
-        Identity { founding: founding.id(), unavailable: founding.stop_reason() }
+        Identity { founding: founding.id(), unavailable: founding.stop_reason(), kept_ms: founding.kept_ms() }
     }
 
     async fn init(&self, request: InitRequest, caller: &Caller) -> Result<InitReply, Refusal> {
@@ -188,6 +189,15 @@ impl Service for Front {
             Some(audit) => audit.init_step(&request, caller, self.carry_out(&request)).await,
             None => self.carry_out(&request).await,
         }
+    }
+
+    async fn archive(
+        &self,
+        request: AdminRequest,
+        is_audited: &AtomicBool,
+        caller: &Caller,
+    ) -> Result<AdminReply, Refusal> {
+        self.service()?.archive(request, is_audited, caller).await
     }
 
     async fn inspect(

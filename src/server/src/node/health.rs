@@ -164,6 +164,11 @@ impl Backend for NodeHealth {
         self.node()?.router().http_hint.leader()
     }
 
+    fn rank(&self) -> Option<crate::ingress::http::Rank> {
+        let node = self.node()?;
+        Some(crate::ingress::http::Rank(node.context().config.cluster, node.context().founding.kept_ms()))
+    }
+
     fn count_key(&self, tenant: &Tenant, operation: &Operation, key: KeyPresence) {
         if let Some((_, inspection)) = self.inspection() {
             inspection.hub().count_key(tenant, operation, key);

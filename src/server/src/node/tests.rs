@@ -131,6 +131,7 @@ fn metrics_of_rules() -> std::collections::BTreeSet<String> {
         word.starts_with("hapax_")
             && !word.starts_with("hapax_gateway_")
             && !word.starts_with("hapax_region_")
+            && !word.starts_with("hapax_archive_")
     });
     let of_nodes = of_nodes.filter(|word| !OF_SECURE_NODES.contains(word) && *word != OF_DOUBTS);
     of_nodes.map(str::to_owned).collect()

@@ -19,6 +19,7 @@ use hapax_wire::map::{Change, Map, ShardsUpdate};
 use hapax_wire::status::NodeStatus;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use tokio::sync::watch;
 
 /// A change of the map under way.
@@ -54,7 +55,7 @@ pub trait Service: Send + Sync + 'static {
     }
     /// Which cluster the node serves.
     fn identity(&self) -> Identity {
-        Identity { founding: Some(FoundingId::FIRST), unavailable: None }
+        Identity { founding: Some(FoundingId::FIRST), ..Identity::default() }
     }
     /// Carries out a request about the founding. The caller is already authorised.
     fn init(&self, _: InitRequest, _: &Caller) -> impl Future<Output = Result<InitReply, Refusal>> + Send
@@ -75,6 +76,19 @@ pub trait Service: Send + Sync + 'static {
         Self: Sized,
     {
         std::future::ready(Err(Refusal::definite(ErrorCode::Invalid, "this service has no reports")))
+    }
+    /// Answers the follower of an archive, which is already authorised. The flag is that of its connection, of which only the first
+    /// request is audited.
+    fn archive(
+        &self,
+        _: AdminRequest,
+        _: &AtomicBool,
+        _: &Caller,
+    ) -> impl Future<Output = Result<AdminReply, Refusal>> + Send
+    where
+        Self: Sized,
+    {
+        std::future::ready(Err(Refusal::definite(ErrorCode::Invalid, "this service has no archive")))
     }
     /// Carries out a step of a backup or a recovery. The caller is already authorised; `export` is that of its connection.
     fn admin(

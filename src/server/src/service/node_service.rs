@@ -16,11 +16,13 @@ use hapax_raft::base::call::{Call, Caller, ReplySink};
 use hapax_raft::map_edit::{EditError, MAP_CHANGE_TIMEOUT, check_at_leader};
 use hapax_wire::client::admin::{AdminReply, AdminRequest};
 use hapax_wire::client::{ChildTable, ShardTable};
+use hapax_wire::founding::FoundingId;
 use hapax_wire::map::{Change, Map, ShardsUpdate};
 use hapax_wire::status::NodeStatus;
 use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -175,6 +177,26 @@ impl Service for NodeService {
         reply
     }
 
+    async fn archive(
+        &self,
+        request: AdminRequest,
+        is_audited: &AtomicBool,
+        caller: &Caller,
+    ) -> Result<AdminReply, Refusal> {
+        if let Some(audit) = self.audit.as_ref().filter(|_| !is_audited.load(Ordering::Relaxed)) {
+            audit.first(vec![Entry::admin(caller.principal(), caller.origin(), request)]).await?;
+            is_audited.store(true, Ordering::Relaxed);
+        }
+
+        let reply = carry_out(&self.node, request, &mut None).await?;
+        if let (Some(audit), AdminReply::Report(reply)) = (&self.audit, &reply)
+            && reply.has_opened_gap
+        {
+            audit.note(Entry::accepted(Entry::set_back(caller.principal(), caller.origin()), None));
+        }
+        Ok(reply)
+    }
+
     fn map(&self, changes: Vec<Change>, caller: &Arc<Caller>) -> MapChange {
         let (node, audit) = (Arc::clone(&self.node), self.audit.clone().filter(|_| !changes.is_empty()));
         let (principal, origin) = (caller.principal().clone(), *caller.origin());
@@ -273,7 +295,27 @@ async fn carry_out(
             recovery::recover_meta(node.router(), version).await.map_err(|error| refusal_of(&error))?;
             inventory().map(AdminReply::Inventory)
         }
+        (AdminRequest::Changes(ask), _) => {
+            check_founding(node, ask.founding)?;
+            node.regions().archive_changes(ask).await.map(AdminReply::Changes)
+        }
+        (AdminRequest::Report(report), _) => {
+            check_founding(node, report.founding)?;
+            node.regions().take_archive_report(report).await.map(AdminReply::Report)
+        }
     }
+}
+
+/// Positions and receipts of one founding prove nothing about another.
+fn check_founding(node: &Node, asked: FoundingId) -> Result<(), Refusal> {
+    let own = &node.context().founding;
+    if own.id() != Some(asked) || own.is_stopped() {
+        return Err(Refusal::definite(
+            ErrorCode::WrongCluster,
+            "the cluster has another founding, or has stopped",
+        ));
+    }
+    Ok(())
 }
 
 fn refusal_of(error: &EditError) -> Refusal {

@@ -1,6 +1,7 @@
 //! Requests about one node's own data, for backups and recoveries. They are never forwarded, and a connection has one in
-//! flight at a time. Only for a node that speaks version 3.
+//! flight at a time, except for those of the archive.
 
+use super::archive::{ArchiveProgress, ArchiveReport, ChangesAsk, ChangesReply, ReportReply};
 use crate::ids::{NodeId, ReplicaId};
 use crate::message::message;
 use crate::position::Position;
@@ -45,8 +46,23 @@ pub enum AdminRequest {
     RecoverMeta(u64),
     /// Returns the shards whose replica on this node is halted. A node that does not know this request closes the connection.
     Halted,
+    /// Returns the changes of a shard that the node leads. From version 6.
+    Changes(ChangesAsk),
+    /// Stores how far the archive has come, if the node leads the meta shard. From version 6.
+    Report(ArchiveReport),
 }
-tagged!(AdminRequest { 1 => Export(u32), 2 => NextPart, 3 => Inventory, 4 => RecoverMeta(u64), 5 => Halted });
+tagged!(AdminRequest {
+    1 => Export(u32), 2 => NextPart, 3 => Inventory, 4 => RecoverMeta(u64), 5 => Halted, 6 => Changes(ChangesAsk),
+    7 => Report(ArchiveReport),
+});
+
+impl AdminRequest {
+    /// Whether it is one of an archive's follower.
+    #[must_use]
+    pub fn is_of_archive(&self) -> bool {
+        matches!(self, Self::Changes(_) | Self::Report(_))
+    }
+}
 
 impl std::fmt::Display for AdminRequest {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -58,6 +74,10 @@ impl std::fmt::Display for AdminRequest {
                     shard_name(Slice::from_number(*number).map_or(*number, Slice::shard))
                 )
             }
+            Self::Report(ArchiveReport { progress: ArchiveProgress::Unfollowed, .. }) => {
+                f.write_str("forget the archive")
+            }
+            Self::Changes(_) | Self::Report(_) => f.write_str("follow the cluster for an archive"),
             Self::NextPart => f.write_str("continue the export"),
             Self::Inventory => f.write_str("list the replicas"),
             Self::Halted => f.write_str("list the halted replicas"),
@@ -77,8 +97,15 @@ pub enum AdminReply {
     Inventory(Inventory),
     /// The shards whose replica was stopped because its digest differs.
     Halted(Vec<u32>),
+    /// The changes of a shard.
+    Changes(ChangesReply),
+    /// The report is stored.
+    Report(ReportReply),
 }
-tagged!(AdminReply { 1 => Part(Blob), 2 => End, 3 => Inventory(Inventory), 4 => Halted(Vec<u32>) });
+tagged!(AdminReply {
+    1 => Part(Blob), 2 => End, 3 => Inventory(Inventory), 4 => Halted(Vec<u32>), 5 => Changes(ChangesReply),
+    6 => Report(ReportReply),
+});
 
 /// What a node has; it needs no quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -5,7 +5,7 @@ use crate::cluster::ClusterId;
 use crate::founding::{Founder, FoundingId, NodeState, Winner};
 use crate::message::message;
 use bincode::{Decode, Encode};
-use hapax_core::tagged;
+use hapax_core::{fields_except, tagged};
 
 /// An [`InitRequest`] with its id.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,16 +70,21 @@ pub enum InitReply {
     /// What an operator needs to know.
     Report(Box<Report>),
 }
-tagged!(InitReply { 1 => Identity(Identity), 2 => Report(Box<Report>) });
+tagged!(InitReply { 1 => Identity(Identity), 2 => Report(Box<Report>) } extended {
+    3 => Identity(Identity).kept_ms,
+});
 
 /// Which cluster a node serves.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Identity {
     /// The founding of its cluster; `None` before it runs its replicas.
     pub founding: Option<FoundingId>,
     /// Why it serves no calls, if so. With a founding: its cluster has stopped for another one.
     pub unavailable: Option<String>,
+    /// The [rank](crate::founding::Rank::kept_ms) of its founding: a client follows to a higher one. From version 6.
+    pub kept_ms: u64,
 }
+fields_except!(Identity { founding, unavailable } kept_ms);
 
 /// The state of a node, for operators.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -8,6 +8,7 @@
 
 pub mod admin;
 mod answer;
+pub mod archive;
 mod calls;
 mod cancel;
 mod error;

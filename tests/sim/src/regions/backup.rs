@@ -8,6 +8,7 @@ use hapax_cluster::backup::export::Export;
 use hapax_cluster::node::Node;
 use hapax_core::WallTime;
 use hapax_core::split::Slice;
+use hapax_server::backup::archive::OnDamage;
 use hapax_server::backup::{Backup, NewBackup, Origin};
 use hapax_server::config::Config;
 use hapax_server::node::{Restore, RestoreProgress};
@@ -90,7 +91,7 @@ pub async fn restore_and_run(
     config: Config,
 ) -> turmoil::Result {
     if let Some(Taken { dir }) = backup {
-        let (backup, manifest, map) = Backup::open(&dir.path().into(), None)?;
+        let (backup, manifest, map) = Backup::open(&dir.path().into(), None, OnDamage::Refuse)?;
         let (world, _) = machine.begin();
         let now = WallTime(world.env.clock.wall_ms());
         let restore = Restore { backup: &backup, manifest: &manifest, map: &map, epoch: 0, now };

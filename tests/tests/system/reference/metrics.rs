@@ -127,8 +127,13 @@ fn of_region() -> Result<String> {
     };
     let mut added = Families::new();
     regions::of_routes(&[route], &[(Prefix::ALL, BTreeMap::new())].into(), &mut added);
+    regions::of_archive(hapax_server::telemetry::report::ArchiveRow { lag_ms: None }, &mut added);
     let all = Metrics::new("")?.render(added)?;
-    Ok(all.lines().filter(|line| line.contains("hapax_region_")).collect::<Vec<_>>().join("\n"))
+    Ok(all
+        .lines()
+        .filter(|line| line.contains("hapax_region_") || line.contains("hapax_archive_"))
+        .collect::<Vec<_>>()
+        .join("\n"))
 }
 
 /// The metrics of a gateway that has let a retry through in observe mode.

@@ -3,6 +3,7 @@
 use super::check::Check;
 use crate::args::ms;
 use crate::render::{span, utc};
+use hapax_server::backup::archive::{Archive, Head};
 use hapax_server::backup::{Backup, Outline, Place};
 use hapax_wire::ClusterId;
 use hapax_wire::founding::FoundingId;
@@ -11,6 +12,9 @@ use std::time::Duration;
 
 const NAME: &str = "backup";
 const SCHEDULE: &str = "schedule `hapax backup DIR --keep 7`, and read its log; see docs/operating/backup.md";
+const FOLLOW: &str = "run `hapax backup --follow`, and read its log; see docs/runbooks/archive-behind.md";
+/// How far an archive may be behind, ms. An idle follower writes once a minute.
+const ARCHIVE_LAG_MAX_MS: u64 = 300_000;
 
 /// Looks for a complete backup of this cluster that is at most `age_max` old.
 pub(super) fn check(
@@ -26,6 +30,13 @@ pub(super) fn check(
         Ok(listed) => listed,
         Err(error) => return Check::failed(NAME, format!("{error:#}"), SCHEDULE),
     };
+    let archive = Archive::at(parent.clone());
+    match archive.head() {
+        Ok(Some(head)) => return check_archive(&archive, &head, cluster, founding, now_ms),
+        Ok(None) => {}
+        Err(error) => return Check::failed(NAME, format!("{error:#}"), FOLLOW),
+    }
+
     let places = children.iter().map(|name| parent.join(name)).chain([parent.clone()]);
     let complete = places.filter_map(|place| Some((Backup::outline(&place).ok()?, place)));
     let is_own = |outline: &Outline| {
@@ -51,4 +62,26 @@ pub(super) fn check(
         .warn(is_ahead.then(|| format!("{place} is dated {}", utc(began_ms))), "correct the clocks")
         .fail((age_ms > ms(age_max)).then_some(found), SCHEDULE)
         .fail(damaged.map(|error| format!("{error:#}")), "take a new backup")
+}
+
+fn check_archive(
+    archive: &Archive,
+    head: &Head,
+    cluster: Option<ClusterId>,
+    founding: Option<FoundingId>,
+    now_ms: u64,
+) -> Check {
+    let is_own = cluster.is_none_or(|id| id.to_string() == head.header.cluster)
+        && founding.is_none_or(|id| id.to_string() == head.header.founding);
+    let Some(chain) = head.header.restorable().filter(|_| is_own) else {
+        return Check::failed(NAME, format!("the archive {archive} has no base of this cluster"), FOLLOW);
+    };
+
+    let lag_ms = now_ms.saturating_sub(chain.whole_ms);
+    let found = format!("the archive {archive} is {} behind", span(lag_ms));
+    let damage =
+        head.damage.clone().or_else(|| archive.check_presence(chain).err().map(|error| format!("{error:#}")));
+    Check::ok(NAME, &found)
+        .fail((lag_ms > ARCHIVE_LAG_MAX_MS).then_some(found), FOLLOW)
+        .fail(damage, "run the follower with a short --base-every until it has a new base")
 }

@@ -4,7 +4,7 @@ use super::nodes::Nodes;
 use crate::render::figures::{age, counted};
 use hapax_client::{Error, ErrorCode, NodeReport};
 use hapax_raft::status::{CAN_LEAD, DIFFER};
-use hapax_server::telemetry::inspect::{flow_reason, gap_reason, route_reasons};
+use hapax_server::telemetry::inspect::{archive_reason, flow_reason, gap_reason, route_reasons};
 use hapax_server::telemetry::report::{ClusterState, Condition};
 use hapax_wire::client::ShardTable;
 use hapax_wire::status::{NodeStatus, ShardRole, ShardStatus};
@@ -84,6 +84,7 @@ impl Findings {
             reasons.push(format!("{} in doubt{oldest}", counted(in_doubt, "claim")));
         }
         reasons.extend(self.state.iter().filter_map(flow_reason));
+        reasons.extend(self.state.iter().filter_map(archive_reason));
         let alarms = self.state.as_ref().map_or(0, |state| state.alarms.len() as u64);
         reasons.extend((alarms > 0).then(|| counted(alarms, "active alarm")));
         reasons.extend(self.state.iter().filter_map(gap_reason));

@@ -23,9 +23,10 @@ pub(super) fn as_text(found: &Findings, commands: &Commands, now_ms: u64) -> She
     match &found.state {
         Ok(state) => {
             sheet.say(day(state));
+            state.archive.inspect(|it| sheet.say(hapax_server::telemetry::inspect::describe_archive(*it)));
             reports::missing(&mut sheet, &state.missing, "calls and alarms");
             state.balances.iter().for_each(|all| balances::add_not_enforced(&mut sheet, all, SHOWN_MAX));
-            gap::add_to(&mut sheet, &state.gaps, commands);
+            gap::add_to(&mut sheet, state, commands);
             add_alarms(&mut sheet, state, commands);
             add_doubts(&mut sheet, &state.doubts, commands);
         }

@@ -1,4 +1,4 @@
-//! Log entries kept for followers that are being sent a snapshot, and for the feeds of routes.
+//! Log entries kept for followers that are being sent a snapshot, and for the feeds of routes and of the archive.
 //!
 //! A follower continues from where its snapshot ends. If the log were purged past that index while a large snapshot is
 //! on its way, the follower would need another snapshot as soon as it has this one, and so on for ever. So the log is
@@ -14,6 +14,8 @@ use tokio::time::Instant;
 
 /// Limit of the entries kept, as a multiple of those that are kept in any case.
 pub const RETAINED_FACTOR_MAX: u64 = 20;
+/// Stands for the archive where a feed is named by its route. The ids of routes are random.
+pub const ARCHIVE_FEED: u64 = u64::MAX;
 /// How long a follower that has its snapshot may make no progress.
 const FOLLOWER_PROGRESS_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long the log is kept for a feed that is not pulled. Without it, the feed needs a scan.

@@ -16,10 +16,11 @@ use hapax_core::{
 };
 use hapax_host::env::blocking;
 use hapax_store::codec::batch::decode_batch;
-use hapax_store::log::{GroupId, GroupLog, Log, LogEntry, LogError, LogPosition};
+use hapax_store::log::{GroupId, GroupLog, Log, LogEntry, LogError, LogPosition, Purpose};
 use hapax_store::records::{
     AppliedMeta, Counting, PageSize, RecordStore, ShardRecords, SnapshotSink, StoreError,
 };
+use hapax_wire::client::archive::{Row, ShardSummary};
 use hapax_wire::map::{Map, Seed};
 use std::collections::BTreeSet;
 use std::io;
@@ -126,6 +127,32 @@ impl SeedWriter {
         }
         blocking(|| sink.finish())?;
         Ok(())
+    }
+
+    /// Stores changes that are newer than its records.
+    ///
+    /// # Errors
+    /// [`SeedError`].
+    pub async fn change(&mut self, rows: Vec<Row>) -> Result<(), SeedError> {
+        for (address, record) in &rows {
+            if record.as_ref().is_some_and(|record| matches!(record.state, State::Claimed(_))) {
+                self.claimed.insert(address.clone());
+            } else {
+                self.claimed.remove(address);
+            }
+        }
+        blocking(|| self.records.overwrite(rows))?;
+        if !self.records.has_room(Purpose::Begin) {
+            self.records.flush().await?;
+        }
+        Ok(())
+    }
+
+    /// Takes what the shard had beside its records after those changes.
+    pub fn summarise(&mut self, summary: &ShardSummary) {
+        let meta = self.records.applied();
+        let (time, format) = (meta.time.max(summary.time), meta.format.max(summary.format));
+        self.records.begin().commit(AppliedMeta { time, format, routes: summary.routes.clone(), ..meta });
     }
 
     /// Moves the deadlines of all records to the wall clock, from a log time that was held.

@@ -22,6 +22,7 @@ mod listing;
 mod middleware;
 #[cfg(test)]
 mod openapi;
+mod rank;
 mod requests;
 mod revision_number;
 mod serve;
@@ -37,6 +38,7 @@ mod unread_calls;
 mod waiters;
 
 pub use answers::{Body as ReplyBody, Page, Witnessed};
+pub use rank::Rank;
 pub use serve::Port;
 
 use crate::ingress::monitor::{self, Health};
@@ -78,6 +80,10 @@ pub trait Backend: Health {
     }
     /// The HTTP address of the other node that leads most shards, if there is one.
     fn http_leader(&self) -> Option<Arc<str>> {
+        None
+    }
+    /// The rank of the cluster; `None` while the node is not serving.
+    fn rank(&self) -> Option<Rank> {
         None
     }
     /// Counts a request that a middleware has brought, by its key.
@@ -204,6 +210,11 @@ async fn answer(
         body::skip(request).await;
         return Ok(api.refuse(&Refusal::definite(ErrorCode::Forbidden, WEB_PAGE)));
     }
+    let rank = api.backend.rank();
+    if let Some(Err(refusal)) = rank.map(|rank| rank.check(request.headers())) {
+        body::skip(request).await;
+        return Ok(api.refuse(&refusal));
+    }
     let verb = Verb::ALL.into_iter().find(|verb| verb.name() == name);
     let leader = api.backend.http_leader();
     let turn = match matches!(name, "claim" | "http/claim") {
@@ -228,6 +239,7 @@ async fn answer(
     if let Some(leader) = leader.and_then(|addr| HeaderValue::from_str(&addr).ok()) {
         response.headers_mut().insert(LEADER, leader);
     }
+    rank.inspect(|rank| rank.add_to(response.headers_mut()));
     let is_surplus =
         over_limit.is_some() || (response.status() == StatusCode::CONFLICT && api.waiters.is_crowded());
     Ok(if is_surplus { closing(response, version) } else { response })

@@ -34,6 +34,8 @@ use tokio::time::Instant;
 const CONNECTION_IDLE_TIMEOUT: Duration = Duration::from_secs(900);
 /// Requests for the map that one connection may have in flight.
 const MAP_REQUESTS_MAX: usize = 16;
+/// Requests of an archive's follower that one connection may have in flight.
+const ARCHIVE_REQUESTS_MAX: usize = 32;
 /// How long the next part of an export may wait for its client's rate limit, and the pause between two checks.
 const EXPORT_PART_TIMEOUT: Duration = Duration::from_secs(5);
 const EXPORT_PART_BACKOFF: Duration = Duration::from_millis(20);
@@ -80,6 +82,8 @@ pub(super) async fn run<S: Service>(
         export: Arc::default(),
         watches: Arc::default(),
         map_asks: Arc::new(Semaphore::new(MAP_REQUESTS_MAX)),
+        archive_asks: Arc::new(Semaphore::new(ARCHIVE_REQUESTS_MAX)),
+        is_archive_audited: Arc::default(),
     };
     let write = writer::run(writing, &outbox, shared.service.as_ref());
     tokio::pin!(write);
@@ -220,6 +224,8 @@ struct Reader<'a, S> {
     /// Locked while a question about the cluster is being answered.
     watches: Arc<Mutex<Watches>>,
     map_asks: Arc<Semaphore>,
+    archive_asks: Arc<Semaphore>,
+    is_archive_audited: Arc<AtomicBool>,
 }
 
 impl<S: Service> Reader<'_, S> {
@@ -371,9 +377,13 @@ impl<S: Service> Reader<'_, S> {
                 access.check_cluster(principal).or_else(|_| access.check_export(principal))
             }
             AdminRequest::RecoverMeta(_) => access.check_cluster(principal),
+            AdminRequest::Changes(_) | AdminRequest::Report(_) => access.check_archiver(principal),
         };
         if let Err(refusal) = permitted {
             return self.deny(id, refusal);
+        }
+        if request.is_of_archive() {
+            return self.take_archive(id, request);
         }
         let Ok(mut export) = Arc::clone(&self.export).try_lock_owned() else {
             return self.refuse(
@@ -403,11 +413,34 @@ impl<S: Service> Reader<'_, S> {
         });
     }
 
+    fn take_archive(&self, id: u64, request: AdminRequest) {
+        let Ok(turn) = Arc::clone(&self.archive_asks).try_acquire_owned() else {
+            return self.refuse(
+                id,
+                Refusal::definite(ErrorCode::Overloaded, "too many requests of the archive are running"),
+            );
+        };
+        let (service, caller) = (Arc::clone(&self.shared.service), Arc::clone(&self.caller));
+        let (outbox, is_audited) = (Arc::clone(&self.outbox), Arc::clone(&self.is_archive_audited));
+        hapax_host::task::spawn(async move {
+            let reply = service.archive(request, &is_audited, &caller).await;
+            drop(turn);
+            outbox.put(match reply {
+                Ok(reply) => Item::Admin(id, reply),
+                Err(refusal) => Item::Answer(id, Answer::refused(refusal)),
+            });
+        });
+    }
+
     fn take_init(&self, InitAsk { id, request }: InitAsk) {
         let (access, principal) = (self.shared.settings.security.access(), self.caller.principal());
         let permitted = match request {
             InitRequest::Identify => {
-                return self.outbox.put(Item::Init(id, InitReply::Identity(self.shared.service.identity())));
+                let mut identity = self.shared.service.identity();
+                if !Addition::Archive.is_in(self.version) {
+                    identity.kept_ms = 0;
+                }
+                return self.outbox.put(Item::Init(id, InitReply::Identity(identity)));
             }
             InitRequest::Report => {
                 access.check_cluster(principal).or_else(|_| access.check_monitor(principal))

@@ -5,6 +5,7 @@ use hapax_core::{Answer, Blob, Refusal, Reply};
 use hapax_raft::base::call::ReplySink;
 use hapax_raft::base::client_usage::{Usage, Used};
 use hapax_wire::client::admin::{AdminReply, PART_BYTES};
+use hapax_wire::client::archive::ChangesReply;
 use hapax_wire::client::init::InitReply;
 use hapax_wire::status::NodeStatus;
 use parking_lot::Mutex;
@@ -244,6 +245,7 @@ fn weight(item: &Item) -> usize {
             Item::Answer(_, answer) => payload_bytes(answer),
             // A table or a status has about so much for each of up to a thousand shards.
             Item::Table(_) | Item::Status(..) | Item::Map(..) => 64 * 1024,
+            Item::Admin(_, AdminReply::Changes(ChangesReply::Changes(changes))) => changes.rows.len(),
             Item::Admin(..) | Item::Init(_, InitReply::Report(_)) => PART_BYTES,
             Item::Init(_, InitReply::Identity(_)) => 0,
             Item::Report(_, report) => report.len(),

@@ -71,6 +71,8 @@ pub(crate) struct StatePart {
     /// One for each data shard that it leads, also without any flows: a shard that is missing here is unknown.
     #[serde(default)]
     pub(crate) flows: Vec<ShardFlows>,
+    #[serde(default)]
+    pub(crate) archive: Option<crate::telemetry::report::ArchiveRow>,
     pub(crate) is_cut: bool,
 }
 
@@ -239,6 +241,7 @@ impl Hub {
             heavy: self.alarms.heavy(now),
             doubts: self.doubts.read(node).iter().take(DOUBTS_MAX).cloned().collect(),
             flows: flows(node),
+            archive: crate::telemetry::inspect::archive::of_node(node),
             alarms,
             splits: splits::rows(node),
             balances: Some(self.balances(node, None)),

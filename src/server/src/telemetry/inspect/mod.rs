@@ -3,6 +3,7 @@
 //! Contract: it needs no quorum, and a silent node delays an answer only briefly. The state and the busiest pairs are gathered
 //! at most once a second, however many ask. Every answer fits a client's frame; one that was cut for that says so.
 
+pub(crate) mod archive;
 mod gaps;
 mod inbox;
 mod question;
@@ -12,6 +13,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
+pub use archive::{archive_reason, describe_archive};
 pub use gaps::{describe_gap, gap_reason};
 pub use question::{Target, check, parse, region_address, target};
 pub use routes::{Trouble, TroubleKind, route_reasons, troubles};

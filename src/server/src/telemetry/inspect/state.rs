@@ -83,6 +83,7 @@ pub(super) fn merge(map: &Map, heard: &[Heard], me: String, at_ms: u64) -> (Clus
         regions_error: None,
         gaps: Vec::new(),
         undated: super::gaps::undated(parts()),
+        archive: parts().filter_map(|it| it.archive).min_by_key(|it| it.lag_ms.unwrap_or(u64::MAX)),
     };
     (state.condition, state.reasons) = judge(&state, &nodes);
     let keys = keys(heavy.into_iter().flat_map(|it| it.keys));
@@ -289,6 +290,7 @@ fn judge(state: &ClusterState, nodes: &Nodes<'_>) -> (Condition, Vec<String>) {
         (claims, Some(age)) => Some(format!("{claims} claims in doubt, the oldest for {age}")),
     });
     reasons.extend(flow_reason(state));
+    reasons.extend(super::archive_reason(state));
     reasons.extend(match state.alarms.len() {
         0 => None,
         1 => Some("1 active alarm".to_owned()),

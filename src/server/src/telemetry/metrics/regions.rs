@@ -1,6 +1,8 @@
-//! The metrics of routes. The gauges come from the leader of the meta shard alone; each node has its own counters.
+//! The metrics of routes, gaps and the archive. The gauges of routes come from the leader of the meta shard alone; each node has its own counters.
 
 use super::{Families, Kind};
+use crate::telemetry::inspect::archive;
+use crate::telemetry::report::ArchiveRow;
 use hapax_cluster::node::Node;
 use hapax_core::regions::orders::{RouteRole, RouteStatus, VoterStatus};
 use hapax_core::regions::{GapReply, Prefix};
@@ -17,6 +19,18 @@ pub(crate) fn add(node: &Node, families: &mut Families) {
     let open = node.regions().gaps().iter().filter(|gap| gap.is_open).count();
     let help = "Shows how many gaps stop claims without a date, until an operator closes them or the old home returns.";
     families.single(Kind::Gauge, "hapax_gaps_open", help, open as f64);
+    archive::of_node(node).inspect(|archive| of_archive(*archive, families));
+}
+
+/// Adds the metric of an archive.
+pub fn of_archive(archive: ArchiveRow, families: &mut Families) {
+    let help = "Shows how much of the past a restore from the archive may lack; +Inf before its first base. Only a cluster with an archive has it.";
+    families.single(
+        Kind::Gauge,
+        "hapax_archive_lag_seconds",
+        help,
+        archive.lag_ms.map_or(f64::INFINITY, seconds),
+    );
 }
 
 /// Adds the metrics of these routes.

@@ -288,8 +288,9 @@ function summaryOf(state) {
   if (problem) return isPaused ? "Old figures" : `Old figures, from ${age(Date.now() - latest.arrived)} ago`;
   const reasons = joined(state.reasons.slice(0, TOP_REASONS_MAX).map(named), "; ");
   const size = `${plural(state.nodes.length, "node")} · ${plural(state.shards.length, "shard")}`;
+  const archive = typeof state.archive?.lag_ms === "number" ? ` · archive ${age(state.archive.lag_ms)} behind` : "";
   return [reasons.length > 0 && el("b", {}, reasons, state.reasons.length > TOP_REASONS_MAX && "; …"), " ",
-    `${size} · ${rate(state.claims_per_second)} claims/s`];
+    `${size} · ${rate(state.claims_per_second)} claims/s${archive}`];
 }
 
 function render(view = latest && viewOf(latest.state)) {

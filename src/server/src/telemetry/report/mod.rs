@@ -19,7 +19,8 @@ pub use balance::{BalanceRow, Balances, Counts, Group, RunningClaim, TenantRepor
 pub use inbox::{DoubtRange, InboxRanges};
 pub use regions::{ConflictPage, ConflictRow, RegionQuestion, RunRow};
 pub use state::{
-    ClusterState, Condition, Flows, NodeRow, NodeState, ReplicaRow, ShardRow, SplitRow, UndatedRow,
+    ArchiveRow, ClusterState, Condition, Flows, NodeRow, NodeState, ReplicaRow, ShardRow, SplitRow,
+    UndatedRow,
 };
 pub use traffic::{Amount, Day, Doubts, OperationRow, PairRow, Top};
 

@@ -60,6 +60,16 @@ pub struct ClusterState {
     /// For each route under which this region has granted claims, how many had no date; absent without any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub undated: Vec<UndatedRow>,
+    /// The archive; absent without one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive: Option<ArchiveRow>,
+}
+
+/// The archive of a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ArchiveRow {
+    /// A restore may lack what was acknowledged in this much of the past; `None` before the first base is complete.
+    pub lag_ms: Option<u64>,
 }
 
 /// The flows that have begun and have no holder, in the shards whose leader reported them.

@@ -37,6 +37,28 @@ impl<'a> Changes<'a> {
     }
 }
 
+impl ShardRecords {
+    /// Stores these records in their order, and removes those that are `None`. The position stays.
+    ///
+    /// # Errors
+    /// As for [`ShardRecords::get`].
+    pub fn overwrite(
+        &self,
+        rows: impl IntoIterator<Item = (Address, Option<Record>)>,
+    ) -> Result<(), StoreError> {
+        use hapax_core::Records as _;
+
+        let mut changes = self.begin();
+        for (address, record) in rows {
+            if changes.get(&address)?.is_some() || record.is_some() {
+                changes.put(&address, record.map(Arc::new))?;
+            }
+        }
+        changes.commit(self.applied());
+        Ok(())
+    }
+}
+
 impl hapax_core::Records for Changes<'_> {
     type Error = StoreError;
 

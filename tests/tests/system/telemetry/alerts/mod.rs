@@ -53,7 +53,8 @@ const PROVOKED: [(&str, &[&str]); 14] = [
 ];
 
 /// The alerts that only `tests.yml` covers, each with the reason.
-const ONLY_UNIT_TESTED: [(&str, &str); 6] = [
+const ONLY_UNIT_TESTED: [(&str, &str); 7] = [
+    ("HapaxArchiveBehind", "the tests of the archive wait on its gauge"),
     (
         "HapaxOpen",
         "it clears only with TLS for all nodes and scrapes; one drill sees it fire, another sees it silent",

@@ -122,6 +122,11 @@ mod long {
         let recording = rules.iter().filter(|rule| rule["type"] == "recording");
         let recorded: BTreeSet<String> =
             recording.filter_map(|it| it["name"].as_str().map(str::to_owned)).collect();
+        let archive = cluster.path("archive").display().to_string();
+        let _follower = hapax_tests::process::NodeProcess::start(
+            cluster.command().command(&["backup", &archive, "--follow"]),
+            &cluster.path("follower"),
+        )?;
         let queries = of_dashboards(|name| name != OF_REGIONS)?;
         note!("{} rules, {} recorded names, {} queries", rules.len(), recorded.len(), queries.len());
         let named: BTreeSet<String> =

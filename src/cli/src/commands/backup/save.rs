@@ -1,15 +1,13 @@
-//! `hapax backup`: saves every shard of a running cluster.
+//! Exports every shard from its leader, and saves those exports as a backup.
 
-use super::copies::Copies;
 use crate::args::Globals;
-use crate::exit::Exit;
+use crate::commands::copies::Copies;
 use crate::render::Screen;
 use crate::render::progress::shard_bar;
 use crate::session::Session;
 use crate::survey::Survey;
-use anyhow::{Context as _, anyhow, bail, ensure};
+use anyhow::{Context as _, anyhow, bail};
 use bytes::Bytes;
-use clap::Args;
 use futures_util::StreamExt as _;
 use futures_util::stream::{FuturesUnordered, iter, poll_fn};
 use hapax_client::admin::{AdminReply, AdminRequest};
@@ -20,13 +18,14 @@ use hapax_core::split::Slice;
 use hapax_core::{ClockLag, LogTime, WallTime};
 use hapax_server::backup::clock_lags::ClockLags;
 use hapax_server::backup::parallel::SHARDS_AT_ONCE;
-use hapax_server::backup::{NewBackup, Origin, Place, PublicKeys, ShardFile, series};
-use hapax_server::text::times::utc;
+use hapax_server::backup::{Manifest, NewBackup, Origin, ShardFile};
+use hapax_wire::founding::FoundingId;
+use hapax_wire::map::Map;
 use indicatif::{HumanBytes, ProgressBar};
 use std::cell::Cell;
 use std::collections::VecDeque;
-use std::ffi::OsString;
-use std::io;
+use std::io::{self, BufRead};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
@@ -40,113 +39,47 @@ const ROUNDS_MIN: u32 = 3;
 /// The parts of an export that may wait for its file.
 const PARTS_QUEUED: usize = 4;
 
-/// Save all records and policies of a running cluster
-///
-/// The backup has everything that was acknowledged before it began; in the standby of a route, as far as the copy has come.
-/// The cluster keeps serving. With TLS it needs the role reader for `*`. The files contain every result. A bucket's endpoint and
-/// credentials come from the environment.
-#[derive(Args, Clone, Debug)]
-#[command(after_help = "\
-Examples:
-  hapax backup /backups/monday
-  hapax backup /backups --keep 7
-  hapax backup s3://bucket/hapax --keep 7 --encrypt-to \"$(cat public-key.txt)\"
-  hapax verify-data /backups/monday
-  hapax restore /backups/monday --config node-1.toml")]
-pub(super) struct BackupArgs {
-    /// Write the backup to this new or empty directory, or below a URL that begins with s3://, gs:// or az://
-    place: OsString,
-    /// Write to a new directory below PLACE that is named by the time; then delete the oldest of those, so that this many are left
-    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
-    keep: Option<u32>,
-    /// Encrypt the files to this public key, which `age-keygen` prints; may be repeated
-    #[arg(long, value_name = "KEY")]
-    encrypt_to: Vec<String>,
-    /// Write to a URL without encryption, so that all who can read the bucket can read every result
-    #[arg(long, conflicts_with = "encrypt_to")]
-    unencrypted: bool,
+/// A complete backup.
+pub(super) struct Saved {
+    pub(super) manifest: Manifest,
+    pub(super) copies: Copies,
+    pub(super) warnings: Vec<String>,
 }
 
-impl BackupArgs {
-    /// Takes the backup, and deletes those that it replaces.
-    pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
-        let given = Place::parse(&self.place)?;
-        let keys = self.keys(&given)?;
-        let session = Session::open(globals, screen).await?;
-        let began_ms = session.wall_ms();
-        // From all nodes: one that is cut off may have old policies.
-        let map = Survey::take(session.client()).await?.map;
-        let founding = session.founding().await?;
-        let mut copies = Copies::before(&session, &Prefix::ALL, began_ms).await;
-        let say = |what: &str, places: &[Place]| {
-            places.iter().try_for_each(|it| screen.err(&format!("{what} {it}\n")))
-        };
-        // First, since they may be what fills the disk.
-        if self.keep.is_some() {
-            say("deleted the incomplete", &series::delete_abandoned(&given, began_ms)?)?;
-        }
-        let place = if self.keep.is_some() { given.join(&series::name(began_ms)) } else { given.clone() };
-        let backup = NewBackup::begin(place.clone(), keys)?;
-        let slices: VecDeque<Slice> = map.slices().collect();
-        let count = u32::try_from(slices.len())?;
-        let others =
-            (1..count).take(SHARDS_AT_ONCE - 1).map(|_| session.another(globals, map.cluster, founding));
-        let saving = Saving {
-            backup: &backup,
-            founded: map.founded_shards(),
-            patience: globals.timeout,
-            bar: shard_bar(count),
-            bytes: Cell::new(0),
-        };
-        let shards = match saving.save_all(session.client(), others.collect(), slices, screen).await {
-            Ok(shards) => shards,
-            Err(error) if self.keep.is_some() && place.delete_all().is_ok() => return Err(error),
-            Err(error) => bail!("{place} is incomplete: {error:#}"),
-        };
-        let held = held(&session, &shards, map.founded_shards()).await;
-        let lags = ClockLags {
-            at_ms: session.wall_ms(),
-            held_ms: held.iter().map(|it| (it.shard, it.ms)).collect(),
-        };
-        copies.look_again(&session).await;
-        let client_addrs = session.client().table().nodes.iter().map(|it| it.client_addr.clone()).collect();
-        let manifest = backup
-            .finish(
-                Origin { map: &map, founding: Some(founding), client_addrs },
-                began_ms,
-                shards,
-                copies.all(),
-                lags,
-            )
-            .context("cannot write the manifest")?;
-        let bytes = manifest.bytes();
-        let saved = format!("saved {} records ({bytes} bytes) in {place}", manifest.records());
-        copies.check_whole().with_context(|| format!("{saved}, and deleted no other backup"))?;
+/// Saves all shards, and completes the backup.
+pub(super) async fn save(
+    session: &Session,
+    backup: &NewBackup,
+    began_ms: u64,
+    globals: &Globals,
+    screen: Screen,
+) -> anyhow::Result<Saved> {
+    // From all nodes: one that is cut off may have old policies.
+    let map = Survey::take(session.client()).await?.map;
+    let founding = session.founding().await?;
+    let mut copies = Copies::before(session, &Prefix::ALL, began_ms).await;
+    let saving = backup.clone();
+    let exporter = Exporter::new(&map, globals, move |shard, export| saving.save_shard(shard, export));
+    let shards = exporter.export_all(session, founding, screen).await?;
 
-        let shortfalls = copies.shortfalls();
-        let but = if shortfalls.is_empty() { "" } else { ", but for the following" };
-        let text = format!("{saved}: all that was acknowledged before {}{but}\n", utc(began_ms));
-        screen.show(&serde_json::to_value(&manifest)?, &text)?;
-        screen.warn(&shortfalls)?;
-        screen.warn(&held.iter().filter_map(Held::warning).collect::<Vec<_>>())?;
-        if let Some(keep) = self.keep.filter(|_| copies.are_known()) {
-            let pruned = series::prune(&given, began_ms, keep).context("the new backup is complete")?;
-            say("deleted", &pruned.deleted)?;
-            say("left for you to delete, since it may have records that this backup lacks:", &pruned.spared)?;
-        }
-        Ok(Exit::Ok)
-    }
+    let held = held(session, &shards, map.founded_shards()).await;
+    let lags =
+        ClockLags { at_ms: session.wall_ms(), held_ms: held.iter().map(|it| (it.shard, it.ms)).collect() };
+    copies.look_again(session).await;
 
-    fn keys(&self, place: &Place) -> anyhow::Result<Option<PublicKeys>> {
-        if !self.encrypt_to.is_empty() {
-            return PublicKeys::parse(&self.encrypt_to).context("--encrypt-to").map(Some);
-        }
-        ensure!(
-            self.unencrypted || matches!(place, Place::Directory(_)),
-            "a backup has every result: give --encrypt-to the public key that `age-keygen -o key.txt` prints, or add --unencrypted"
-        );
-        Ok(None)
-    }
+    let client_addrs = session.client().table().nodes.iter().map(|it| it.client_addr.clone()).collect();
+    let (backup, routes) = (backup.clone(), copies.all());
+    let finish = move || {
+        backup.finish(
+            Origin { map: &map, founding: Some(founding), client_addrs },
+            began_ms,
+            shards,
+            routes,
+            lags,
+        )
+    };
+    let manifest = spawn_blocking(finish).await?.context("cannot write the manifest")?;
+    Ok(Saved { manifest, copies, warnings: held.iter().filter_map(Held::warning).collect() })
 }
 
 /// A shard whose log time is behind.
@@ -181,31 +114,43 @@ async fn held(session: &Session, shards: &[ShardFile], founded: u32) -> Vec<Held
     iter(shards).map(of_shard).buffer_unordered(SHARDS_AT_ONCE).filter_map(async |held| held).collect().await
 }
 
-/// The shards of a backup, while they are saved.
-struct Saving<'a> {
-    backup: &'a NewBackup,
-    /// How many shards the cluster was founded with.
-    founded: u32,
-    /// How long a shard may be without a leader that answers.
-    patience: Duration,
+/// Reads the export of a shard; it may block.
+type Reader = dyn Fn(u32, &mut dyn BufRead) -> anyhow::Result<ShardFile> + Send + Sync;
+
+/// The shards of a cluster, while they are exported.
+pub(super) struct Exporter<'a> {
+    map: &'a Map,
+    globals: &'a Globals,
+    reader: Arc<Reader>,
     bar: ProgressBar,
     /// What has been received.
     bytes: Cell<u64>,
 }
 
-impl Saving<'_> {
-    /// Saves all shards, and returns their files by number. A connection carries one export, so each client saves one shard
-    /// at a time: the `first` at once, and the `others` if and when they have connected.
-    async fn save_all(
+impl<'a> Exporter<'a> {
+    /// `reader` gets the export of each shard, and again from its start if its leader fails.
+    pub(super) fn new(
+        map: &'a Map,
+        globals: &'a Globals,
+        reader: impl Fn(u32, &mut dyn BufRead) -> anyhow::Result<ShardFile> + Send + Sync + 'static,
+    ) -> Self {
+        Self { map, globals, reader: Arc::new(reader), bar: shard_bar(map.shards()), bytes: Cell::new(0) }
+    }
+
+    /// Exports all shards, and returns their files by number. A connection carries one export, so each client takes one shard
+    /// at a time: the session's at once, and the others if and when they have connected.
+    pub(super) async fn export_all(
         self,
-        first: &Client,
-        mut others: FuturesUnordered<impl Future<Output = Option<Client>>>,
-        mut waiting: VecDeque<Slice>,
+        session: &Session,
+        founding: FoundingId,
         screen: Screen,
     ) -> anyhow::Result<Vec<ShardFile>> {
+        let mut waiting: VecDeque<Slice> = self.map.slices().collect();
+        let another = |_| session.another(self.globals, self.map.cluster, founding);
+        let mut others = FuturesUnordered::from_iter((1..waiting.len().min(SHARDS_AT_ONCE)).map(another));
         let mut running = FuturesUnordered::new();
         let mut shards = Vec::new();
-        let mut idle = vec![first.clone()];
+        let mut idle = vec![session.client().clone()];
         let this = &self;
         loop {
             while !waiting.is_empty()
@@ -223,7 +168,7 @@ impl Saving<'_> {
                 Some((asked, saved, client)) = running.next() => {
                     let shard = asked.shard();
                     let file = saved.map_err(|error| anyhow!("shard {shard} was not saved: {error:#}"))?;
-                    waiting.extend(given_away(asked, file.slice(self.founded).unwrap_or(asked)));
+                    waiting.extend(given_away(asked, file.slice(self.map.founded_shards()).unwrap_or(asked)));
 
                     let count = shards.len() + 1 + running.len() + waiting.len();
                     self.bar.set_length(count as u64);
@@ -251,7 +196,7 @@ impl Saving<'_> {
                 }
             }
             rounds += 1;
-            if failing_since.get_or_insert_with(Instant::now).elapsed() >= self.patience
+            if failing_since.get_or_insert_with(Instant::now).elapsed() >= self.globals.timeout
                 && rounds >= ROUNDS_MIN
             {
                 bail!("it has no leader that answers ({})", reasons.join("; "));
@@ -266,9 +211,9 @@ impl Saving<'_> {
 
         // On another thread: the other exports would time out while this one waits for its file.
         let (parts, mut received) = mpsc::channel::<io::Result<Bytes>>(PARTS_QUEUED);
-        let export = SyncIoBridge::new(StreamReader::new(poll_fn(move |task| received.poll_recv(task))));
-        let backup = self.backup.clone();
-        let saved = spawn_blocking(move || backup.save_shard(slice.shard(), export));
+        let mut export = SyncIoBridge::new(StreamReader::new(poll_fn(move |task| received.poll_recv(task))));
+        let reader = Arc::clone(&self.reader);
+        let saved = spawn_blocking(move || reader(slice.shard(), &mut export));
 
         let passing = async move {
             while let AdminReply::Part(part) = reply {
@@ -294,7 +239,7 @@ fn given_away(asked: Slice, saved: Slice) -> impl Iterator<Item = Slice> {
 }
 
 /// The client addresses of a shard's replicas, the leader first; those of all nodes for a shard that has just opened.
-fn replicas(client: &Client, shard: u32) -> Vec<String> {
+pub(super) fn replicas(client: &Client, shard: u32) -> Vec<String> {
     let table = client.table();
     let Some(entry) = table.shards.iter().find(|entry| entry.shard == shard) else {
         return table.nodes.iter().map(|node| node.client_addr.clone()).collect();

@@ -1,5 +1,7 @@
 //! `hapax gap`: ends the wait after a loss of records, or declares a loss that the cluster cannot see.
 
+mod merge;
+
 use super::region::order;
 use crate::args::{Globals, paste};
 use crate::exit::Exit;
@@ -9,9 +11,9 @@ use crate::render::sheet::{Sheet, Tone};
 use crate::session::Session;
 use clap::{ArgGroup, Args, Subcommand};
 use hapax_client::Client;
-use hapax_core::regions::{Closing, GapStatus, Prefix};
+use hapax_core::regions::{Closing, GapSource, GapStatus, Prefix};
 use hapax_server::telemetry::inspect::describe_gap;
-use hapax_server::telemetry::report::{Question, RegionQuestion};
+use hapax_server::telemetry::report::{ClusterState, Question, RegionQuestion};
 use serde_json::json;
 use std::time::Duration;
 
@@ -31,6 +33,7 @@ Examples:
   hapax gap close --imported --reason 'ledger since Monday'
   hapax gap close acme --accept-loss --reason 'no ledger'
   hapax gap declare --reason 'disks set back to a snapshot'
+  hapax gap merge s3://bucket/archive --identity key.txt
 
 With TLS it needs the role admin for the tenant .cluster, and is audited.")]
 pub(super) struct GapArgs {
@@ -67,13 +70,18 @@ enum GapCommand {
         #[arg(long, value_name = "TEXT")]
         reason: String,
     },
+    /// Import the lost records from an archive, and list the keys that have run again
+    ///
+    /// Use it after a set-back or a recovery. It can be repeated. It needs space for all records, and with TLS the roles reader,
+    /// operator and admin for `*`.
+    Merge(merge::MergeArgs),
 }
 
 impl GapArgs {
     /// Sends the order.
     pub(super) async fn run(&self, globals: &Globals, screen: Screen) -> anyhow::Result<Exit> {
-        let session = Session::open(globals, screen).await?;
         let (question, done) = match self.command.clone() {
+            GapCommand::Merge(args) => return args.run(globals, screen).await,
             GapCommand::Close { tenants, imported, reason, .. } => {
                 let how = if imported { Closing::Imported } else { Closing::Accepted };
                 (RegionQuestion::CloseGaps { under: tenants, how, reason }, "closed")
@@ -83,6 +91,7 @@ impl GapArgs {
             }
         };
 
+        let session = Session::open(globals, screen).await?;
         let gaps: Vec<GapStatus> =
             match order::send(session.client(), &Question::Region(question), globals.timeout).await? {
                 Ok(gaps) => gaps,
@@ -116,8 +125,8 @@ pub(super) fn close_words(gap: &GapStatus) -> String {
 }
 
 /// Adds the gaps to a status, each open one with its command.
-pub(super) fn add_to(sheet: &mut Sheet, gaps: &[GapStatus], commands: &Commands) {
-    for gap in gaps {
+pub(super) fn add_to(sheet: &mut Sheet, state: &ClusterState, commands: &Commands) {
+    for gap in &state.gaps {
         sheet.blank();
         if !gap.is_open {
             sheet.say(format!("gap: {}; keys that are dated before then are suspect", describe_gap(gap)));
@@ -125,6 +134,12 @@ pub(super) fn add_to(sheet: &mut Sheet, gaps: &[GapStatus], commands: &Commands)
         }
 
         sheet.headline(Tone::Bad.of("gap open"), &format!("{}; keys without a date wait", describe_gap(gap)));
+        if state.archive.is_some() && gap.source == GapSource::Cluster {
+            sheet.say(
+                "first: the archive may have the lost records, and keeps them only while the gap is open",
+            );
+            sheet.command(&commands.of_cluster("gap merge PLACE --identity FILE"));
+        }
         sheet.say(
             "next: import what ran in it, and close it. With --accept-loss instead, such keys may run twice",
         );
