@@ -99,7 +99,10 @@ impl World {
     /// # Errors
     /// If a configuration cannot be written.
     pub fn share(&self, region: usize, prefix: &str) -> Result<()> {
-        let cluster = &self.clusters[region];
+        self.configure(&self.clusters[region], region, prefix)
+    }
+
+    fn configure(&self, cluster: &TestCluster, region: usize, prefix: &str) -> Result<()> {
         for node in 0..cluster.len() {
             let old = fs::read_to_string(cluster.config_file(node))?;
             let mut text = old.split(SECTION).next().unwrap_or_default().to_owned();
@@ -132,16 +135,18 @@ impl World {
         Ok(())
     }
 
-    /// Ends a region's cluster, and puts a new one, not yet started, in its place. The others are killed too, since their
-    /// configurations must name it.
+    /// Kills a region's cluster, and puts a new one, not yet started, in its place. The others are killed too, since their
+    /// configurations must name it. Returns the old one, which still has their addresses.
     ///
     /// # Errors
     /// If a node had ended by itself, or the new cluster cannot be prepared.
-    pub async fn replace(&mut self, region: usize, spec: Spec) -> Result<()> {
+    pub async fn replace(&mut self, region: usize, spec: Spec) -> Result<TestCluster> {
         (0..self.clusters.len()).try_for_each(|any| self.kill(any))?;
         let new = TestCluster::prepare(self.clusters[region].program(), spec)?;
-        std::mem::replace(&mut self.clusters[region], new).finish()?;
-        self.connect().await
+        let old = std::mem::replace(&mut self.clusters[region], new);
+        self.connect().await?;
+        self.configure(&old, region, "*")?;
+        Ok(old)
     }
 
     /// From now on the nodes of a region are started with this program.

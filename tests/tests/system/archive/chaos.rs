@@ -15,9 +15,10 @@ mod long {
     use hapax_tests::load::{Caller, Load, Running};
     use hapax_tests::process::NodeProcess;
     use hapax_tests::proxy::{Direction, Link};
-    use hapax_tests::regions::{EU, NAMES, ROUTE, US, World};
+    use hapax_tests::regions::{AP, EU, NAMES, ROUTE, US, World};
     use hapax_tests::{Spec, TestCluster, program, until};
     use rustix::process::Signal;
+    use std::fs;
     use std::sync::Arc;
     use std::time::Duration;
     use tempfile::TempDir;
@@ -180,7 +181,7 @@ mod long {
             drop(paused);
 
             for node in [1, 2] {
-                std::fs::remove_dir_all(cluster.data_dir(node))?;
+                fs::remove_dir_all(cluster.data_dir(node))?;
                 cluster.launch(node)?;
             }
             cluster.settled(&[0, 1, 2]).await?;
@@ -284,12 +285,51 @@ mod long {
         run.recover(cluster).await?;
         let loss = run.lose_all(cluster).await?;
 
-        // The new id keeps the old region away.
-        world.replace(EU, lone().shards(2)).await?;
-        let restored = world.cluster(EU);
-        run.archive.restore(restored, &[]).await?;
-        restored.command().succeeds(&["region", "route", "remove", ROUTE, "--force"]).await?;
-        run.judge(restored, &loss).await?;
+        let old = world.replace(EU, lone().shards(2)).await?;
+        run.archive.restore(world.cluster(EU), &[]).await?;
+        come_back(&world, &old).await?;
+        run.judge(world.cluster(EU), &loss).await?;
+        old.finish()?;
         world.finish()
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by .ci/run full"]
+    async fn a_home_that_comes_back_after_its_restore_grants_nothing() -> Result<()> {
+        let lone = || Spec::nodes(1).shards(1);
+        let specs = vec![Spec::nodes(3).shards(2), lone(), lone()];
+        let mut world = World::start(program!(), specs, Duration::from_millis(10)).await?;
+        world.add(RouteSettings::default()).await?;
+        let mut run = Run::begin(world.cluster(EU)).await?;
+        run.lose_all(world.cluster(EU)).await?;
+
+        let old = world.replace(EU, lone().shards(2)).await?;
+        run.archive.restore(world.cluster(EU), &[]).await?;
+        come_back(&world, &old).await?;
+        old.finish()?;
+        world.finish()
+    }
+
+    /// The route is removed as the manual says. Then the old region returns with its disks, and can reach the witness.
+    async fn come_back(world: &World, old: &TestCluster) -> Result<()> {
+        world.cluster(AP).launch_all()?;
+        world.cluster(AP).all_ready().await?;
+        for region in [EU, AP] {
+            world
+                .cluster(region)
+                .command()
+                .succeeds(&["region", "route", "remove", ROUTE, "--force"])
+                .await?;
+        }
+
+        for node in 0..3 {
+            fs::rename(old.node_dir(node).join("old"), old.data_dir(node))?;
+            old.launch(node)?;
+        }
+        old.settled(&[0, 1, 2]).await?;
+        let claim = ClaimRequest::new(Ledger::of_tenant(ROUTE, "after.restore").address(0)?);
+        let answer = old.client().await?.claim(claim.fingerprint(Ledger::fingerprint(0))).await;
+        ensure!(answer.as_ref().is_err_and(|error| error.to_string().contains("route")), "{answer:?}");
+        Ok(())
     }
 }

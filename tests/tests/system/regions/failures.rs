@@ -184,7 +184,7 @@ mod long {
         world.cluster(US).command().succeeds(&["backup", &backup]).await?;
         keep_many(&eu, "after", 10).await?;
         exports_agree(&world).await?;
-        world.replace(US, specs(2).remove(US)).await?;
+        world.replace(US, specs(2).remove(US)).await?.finish()?;
         let config = world.cluster(US).config_file(0).display().to_string();
         world.cluster(US).command().succeeds(&["restore", &backup, "--config", &config]).await?;
         world.launch_all().await?;
