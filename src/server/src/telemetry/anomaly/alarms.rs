@@ -27,7 +27,7 @@ use std::cmp::Reverse;
 
 /// Without a usual time, one claim is stuck after this many minutes.
 const FIRST_RUN_MINUTES_MAX: u64 = 60;
-/// The steps that it takes to find an alarm anew.
+/// The steps that it takes to find an alarm again.
 const FINDING_STEPS: usize = 6;
 
 /// What a node knows at the end of a step, beside its answers.
@@ -256,7 +256,7 @@ impl Alarms {
     }
 
     /// All alarms without their keys, for [`Alarms::restore`]. The active ones end with the last step: a node that
-    /// starts again finds them anew.
+    /// restarts finds them again.
     #[must_use]
     pub fn save(&self) -> Vec<u8> {
         let (mut alarms, wall_ms): (Vec<Alarm>, u64) = {

@@ -70,8 +70,8 @@ fn includes(wider: Option<&Pair>, other: Option<&Pair>) -> bool {
 pub(super) fn explains(cause: (AlarmKind, Option<&Pair>), effect: (AlarmKind, Option<&Pair>)) -> bool {
     use AlarmKind::*;
     let effects: &[AlarmKind] = match cause.0 {
-        Fenced => &[Abandoned, Takeover],
-        Abandoned => &[Takeover],
+        Fenced => &[Abandoned, Takeover, Duplicates, NoDuplicates],
+        Abandoned => &[Takeover, Duplicates, NoDuplicates],
         ClockKeys => &[SameContent, NoDuplicates],
         SameContent => &[NoDuplicates],
         Unprotected => &[Duplicates, NoDuplicates],

@@ -40,6 +40,9 @@ impl Measure {
 /// The hit rate, which is also judged for a fall.
 pub(super) const HIT_RATE: Measure = share(Kind::Duplicates, Duplicates, KEYS, NONE).floor(0.01).lasting();
 
+/// Retries that outnumber the other claims.
+pub(super) const STORM: Measure = share(Kind::Storm, Retries, CLAIMS, 0.5).floor(NONE).lasting();
+
 /// Of two with one kind and subject, the later one names the cause.
 pub(super) const MEASURES: [Measure; 22] = [
     share(Kind::Refused, Outages, CLAIMS, 0.5).floor(0.01).lasting(),
@@ -62,7 +65,7 @@ pub(super) const MEASURES: [Measure; 22] = [
     share(Kind::Unprotected, Observed, &[Requests], 0.0).floor(NONE),
     share(Kind::SameContent, SameContent, &[Sampled], 0.15),
     share(Kind::ClockKeys, ClockKeys, &[Requests], 0.5),
-    share(Kind::Storm, Retries, CLAIMS, 0.5).floor(NONE).lasting(),
+    STORM,
     HIT_RATE,
 ];
 

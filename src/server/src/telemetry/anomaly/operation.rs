@@ -12,7 +12,7 @@ use super::book::Symptom;
 use super::figures::{Figure, Figures};
 use super::history::{HOUR, History, QUARTER, RECENT, VOLUMES};
 use super::levels::{Excess, Levels, covers, parent, upwards};
-use super::measures::{HIT_RATE, MEASURES, Measure};
+use super::measures::{HIT_RATE, MEASURES, Measure, STORM};
 use crate::config::AnomalySection;
 use crate::telemetry::report::{ALL_TENANTS, AlarmKind, Pair};
 use std::collections::BTreeMap;
@@ -208,7 +208,10 @@ impl<'a> Operation<'a> {
             limit == 0.0 || !row.steps.iter().take(2).any(is_against)
         };
         let is_storm = measure.kind == AlarmKind::Storm;
-        if !goes_on || (is_storm && row.sum(2)[cases] < self.section.storm_claims as f32) {
+        if !goes_on
+            || (is_storm && row.sum(2)[cases] < self.section.storm_claims as f32)
+            || (measure.kind == AlarmKind::Duplicates && is_storm_next(row))
+        {
             return None;
         }
 
@@ -332,6 +335,12 @@ impl<'a> Operation<'a> {
 
 fn state(row: &History, figure: Figure) -> Excess {
     Excess { cases: row.last()[figure], usual: 0.0, base: row.volumes.iter().take(RECENT).sum() }
+}
+
+/// Whether a storm has lasted for all but one of the steps that it takes. The step in which it began may show only more duplicates.
+fn is_storm_next(row: &History) -> bool {
+    let stormy = row.steps.iter().take_while(|it| it[STORM.cases] > STORM.limit * it.sum(STORM.base));
+    stormy.count() == LASTING - 1
 }
 
 fn is_stuck(row: &History) -> bool {

@@ -1,7 +1,8 @@
 //! The metrics of alarms.
 //!
-//! Contract: a pair without a label counts as the tenant `OTHER` under its operation, and beyond [`OTHERS_MAX`] such series
-//! also as the operation `OTHER`; all tenants are `*`. An alarm about the node has empty labels. Every kind has one series from the start.
+//! Contract: a pair without a label at or below it counts as the tenant `OTHER` under its operation, and beyond
+//! [`OTHERS_MAX`] such series also as the operation `OTHER`; all tenants are `*`. An alarm about the node has empty labels.
+//! Every kind has one series from the start.
 
 use super::book::Book;
 use crate::telemetry::metrics::{Families, Kind};
@@ -25,7 +26,7 @@ impl Totals {
 
     /// Counts the alarms that began, and drops the counters of pairs that have lost their label.
     pub(super) fn end_step(&mut self, began: &[Alarm], list: &LabelList) {
-        self.0.retain(|(kind, pair), _| kind.is_about_node() || is_group(pair) || list.has(pair));
+        self.0.retain(|(kind, pair), _| kind.is_about_node() || is_group(pair) || list.has_below(pair));
         for alarm in began {
             let own = labels(alarm, list);
             let others = self.0.keys().filter(|it| is_group(&it.1) && it.1.operation != OTHER).count();
@@ -67,7 +68,7 @@ fn first_of(kind: AlarmKind) -> Labels {
 
 fn labels(alarm: &Alarm, list: &LabelList) -> Labels {
     match &alarm.pair {
-        Some(pair) if list.has(pair) || pair.tenant == ALL_TENANTS => (alarm.kind, pair.clone()),
+        Some(pair) if list.has_below(pair) || pair.tenant == ALL_TENANTS => (alarm.kind, pair.clone()),
         Some(pair) => (alarm.kind, Pair { tenant: OTHER.to_owned(), operation: pair.operation.clone() }),
         None => first_of(alarm.kind),
     }

@@ -297,7 +297,7 @@ fn judge(state: &ClusterState, nodes: &Nodes<'_>) -> (Condition, Vec<String>) {
         0 => {
             let parts = || answers().filter_map(|(_, part)| part.ok());
             (parts().next().is_some() && parts().all(|part| part.is_unsure))
-                .then(|| "alarms were active before the restart, and are being judged anew".to_owned())
+                .then(|| "alarms were active before the restart, and are being judged again".to_owned())
         }
         1 => Some("1 active alarm".to_owned()),
         alarms => Some(format!("{alarms} active alarms")),

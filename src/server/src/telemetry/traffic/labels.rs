@@ -49,6 +49,14 @@ impl LabelList {
         self.pairs.contains(pair)
     }
 
+    /// Whether a pair has a label, or its operation has one for a tenant below its own.
+    #[must_use]
+    pub fn has_below(&self, Pair { tenant, operation }: &Pair) -> bool {
+        let is_below =
+            |own: &str| own.strip_prefix(tenant).is_some_and(|it| it.is_empty() || it.starts_with('/'));
+        self.pairs.iter().any(|it| it.operation == *operation && is_below(&it.tenant))
+    }
+
     /// Whether it is within the bounds, and has only names that callers can use.
     pub(super) fn is_valid(&self) -> bool {
         self.pairs.len() <= MetricsSection::PAIRS_MAX as usize

@@ -490,3 +490,35 @@ fn harmless_keys_are_not_taken_for_the_time() {
         assert_eq!(after_keys_of(style).active(), [], "{}", style(1_800_000_000_000, 1));
     }
 }
+
+#[test]
+fn a_storm_that_begins_late_in_a_step_is_one_alarm() {
+    let storm = |keys: u32| {
+        move |rig: &mut Rig| {
+            usual(rig);
+            for _ in 0..keys {
+                let address = rig.run("acme");
+                (0..5).for_each(|_| rig.refuse(&address, in_flight()));
+            }
+        }
+    };
+    let (mut rig, mut keys) = (learned(), [0, 15].into_iter());
+    rig.pass(1, |rig| storm(keys.next().unwrap())(rig));
+    rig.pass(3, storm(100));
+    assert_eq!(rig.alarms.list(u64::MAX, rig.now), [rig.only(AlarmKind::Storm)]);
+}
+
+#[test]
+fn retries_that_take_over_are_not_missed_as_duplicates() {
+    let mut rig = Rig::new();
+    rig.pass_quietly(40, usual);
+    rig.pass(25, |rig| {
+        rig.usual("quiet");
+        for _ in 0..97 {
+            let address = rig.fresh("acme");
+            rig.grant(&address);
+            rig.event(&address, GrantEvent::Ended(GrantEnd::Lapsed, LEASE_MS));
+        }
+    });
+    assert_eq!(rig.alarms.list(u64::MAX, rig.now), [rig.only(AlarmKind::Abandoned)]);
+}

@@ -50,8 +50,13 @@ fn a_trouble_of_all_merchants_is_one_alarm_also_in_a_new_cluster() {
 
 #[test]
 fn a_trouble_below_one_parent_names_it_and_shows_only_its_keys() {
-    let (subjects, rig) = subjects(6, |tenant, percent| tenant.starts_with("market") && percent < 30);
+    let (subjects, mut rig) = subjects(6, |tenant, percent| tenant.starts_with("market") && percent < 30);
     assert_eq!(subjects, failed(["market"]));
+    for (labelled, shown) in [("market/m-1", "market"), ("marketing", "OTHER")] {
+        rig.label(labelled);
+        let series = format!("hapax_anomaly{{kind=\"failed\",tenant=\"{shown}\",operation=\"pay\"}} 1");
+        assert!(rig.metrics().contains(&series), "{series}");
+    }
     let examples = rig.only(AlarmKind::Failed).examples;
     assert!(
         examples.len() == 5 && examples.iter().all(|it| it.tenant.as_ref().unwrap().starts_with("market/"))
