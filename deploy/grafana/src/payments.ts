@@ -8,6 +8,14 @@ const IN_DOUBT = `hapax_in_doubt_claims{${PAIR}}`;
 /** 0 while the cluster reports its claims in doubt, so that an outage does not read as none. */
 const NONE_IN_DOUBT = `0 * sum(hapax_claims_in_doubt{${JOB}})`;
 
+/** The growth of a counter of minor units, in whole units of each currency. */
+function money(counter: string): string {
+  return (
+    `${total(`${counter}{${PAIR}}`, "currency")} / ` +
+    `max by (currency) (max_over_time(hapax_currency_minor_units{${JOB}}[$__range]))`
+  );
+}
+
 function budget(level: string, title: string, meaning: string) {
   return bars({
     title,
@@ -37,13 +45,25 @@ const figures = [
     unit: "locale",
     decimals: 0,
     empty: "no value reported",
-    queries: [
-      [
-        `${total(`hapax_protected_value_minor_units_total{${PAIR}}`, "currency")} / ` +
-          `max by (currency) (max_over_time(hapax_currency_minor_units{${JOB}}[$__range]))`,
-        "{{currency}}",
-      ],
-    ],
+    queries: [[money("hapax_protected_value_minor_units_total"), "{{currency}}"]],
+  }),
+  figure({
+    title: "Possibly ran twice",
+    description:
+      "An estimate of the runs that may have been second ones, in the chosen time range: fenced holders, takeovers " +
+      "after a mark, duplicates that observe let through, and requests that came again under another key.",
+    unit: "locale",
+    decimals: 0,
+    colours: ["green", [0.5, "red"]],
+    queries: [[total(`hapax_possibly_ran_twice_total{${PAIR}}`), "runs"]],
+  }),
+  figure({
+    title: "Money possibly paid twice",
+    description: "The value of those runs. It covers only claims that state their value, in a currency of ISO 4217.",
+    unit: "locale",
+    decimals: 0,
+    empty: "no value reported",
+    queries: [[money("hapax_possibly_ran_twice_value_minor_units_total"), "{{currency}}"]],
   }),
   figure({
     title: "Calls left unclear",
