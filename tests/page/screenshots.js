@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { Tab, launch } from "./browser.js";
 import { startDemo } from "./demo.js";
 
-const BYTES_MAX = 200_000;
+const BYTES_MAX = 250_000;
 const WIDTH = 1120;
 const DEMO_TIMEOUT_MS = 900_000;
 

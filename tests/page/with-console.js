@@ -276,6 +276,28 @@ export const tests = {
     assert.match(await tab.page.$eval("[name=reason]", (it) => it.validationMessage), /at most 512 bytes/);
   },
 
+  async "a long list keeps its page and its choice, and a cut one says so"({ tab, desk }) {
+    await tab.page.reload();
+    for (let n = 0; n < 80; n++) {
+      const post = (verb, body) => desk.post(verb, { tenant: "umbrella", operation: "payments.charge", key: `many-${n}`, ...body });
+      const { token } = await post("claim", { request: {}, lease_ms: 600_000 });
+      if (n >= 25) await post("release", { token, unknown: true });
+    }
+    await go(tab, "doubts?tenant=umbrella");
+    await tab.page.locator("[data-do=reload]").click();
+    await tab.shows("#inbox", /1 to 50 of 55/);
+    await tab.page.locator("[data-do=page]:not(:disabled)").click();
+    await tab.shows("#inbox", /51 to 55 of 55/);
+    await tab.page.click(".inbox tbody input");
+    await tab.page.click(".inbox tbody a");
+    await tab.shows("#record", /in doubt/);
+    await tab.page.goBack();
+    await tab.shows("#inbox", /1 chosen.*51 to 55 of 55/);
+
+    await go(tab, "tenants?tenant=umbrella");
+    await tab.shows("#running", /the oldest 20 of 25/);
+  },
+
   async "a cluster that is silent is said to be so"({ tab, desk }) {
     await desk.stopCluster();
     await go(tab, "doubts");

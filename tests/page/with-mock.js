@@ -28,7 +28,7 @@ export const tests = {
     assert.match(await tab.text("#summary"), /^node-3 is silent; 2 claims in doubt/);
     assert.deepEqual(await tab.texts("#nodes tbody tr:last-child > *"), ["node-3", "silent", ...Array(7).fill("–")]);
     assert.deepEqual(await tab.texts(".figure .value"), ["at least 18,204", "€1,204,550.12", "at least 12", "–", "2"]);
-    assert.match(await tab.text("#figures"), /hit rate is 22\.2\s%.*Possibly ran twice.*€340\.00/);
+    assert.match(await tab.text("#figures"), /duplicatesProtected.*Possibly ran twice.*€340\.00/);
     assert.match(await tab.text("#impact"), /Payments still run.*Start node-3.*node-down\.md.*hapax status/);
     assert.equal(await tab.text("#doubts .command code"), "hapax --tenant acme list --state in_doubt payments.charge");
   },
@@ -46,6 +46,7 @@ export const tests = {
     const { tab } = await open(always({ ...degraded(), day: nothing, alarms: [alarm({ last_seen_ms: Date.now() - 190_000, since_ms: 86_400_000 })] }));
     await tab.shows("#figures .value", /^–\n–\n–\n–\n2$/);
     assert.doesNotMatch(await tab.text("#figures"), /\b0 claims/);
+    assert.match(await tab.text("#alarms summary"), /last seen 3m ago/);
     assert.match(await tab.text(".evidence"), /Last seen3m ago.*Since\d Jan 1970/);
   },
 
@@ -56,7 +57,7 @@ export const tests = {
 
   async "unfinished flows are counted, and those of a shard that has not reported are not shown as none"(open) {
     const { tab, mock } = await open(always(healthy()));
-    await tab.shows("#nodes", /node-1/);
+    await tab.shows("#figures", /hit rate is 22\.2\s%/);
     assert.deepEqual(await tab.texts("#flows"), []);
 
     mock.answer = always(healthy({ flows: flows({ unfinished: 1204, blocked: 2, oldest_age_ms: 1_020_000 }) }));

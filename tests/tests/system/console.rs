@@ -2,9 +2,12 @@
 
 use crate::gateway_backends::exchange;
 use anyhow::{Context as _, Result, ensure};
+use hapax_tests::proxy::{Direction, Link};
 use hapax_tests::regions::WITHIN;
-use hapax_tests::{TestCluster, until};
+use hapax_tests::{Hapax, Spec, TestCluster, http, program, until};
 use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 
@@ -16,8 +19,11 @@ pub(crate) struct Console {
 
 impl Console {
     pub(crate) async fn start(cluster: &TestCluster) -> Result<Self> {
-        let mut process =
-            Command::from(cluster.command().command(&["console"])).kill_on_drop(true).spawn()?;
+        Self::of(&cluster.command()).await
+    }
+
+    async fn of(hapax: &Hapax) -> Result<Self> {
+        let mut process = Command::from(hapax.command(&["console"])).kill_on_drop(true).spawn()?;
         let mut link = String::new();
         BufReader::new(process.stdout.as_mut().context("no output")?).read_line(&mut link).await?;
         let (host, token) =
@@ -53,9 +59,52 @@ impl Console {
 
     /// Gives a verdict, which must end as expected. Returns the text that the page shows for it.
     pub(crate) async fn decide(&self, verdict: &str, item: &Value, expected: &str) -> Result<Value> {
-        let order = json!({"ask": "verdict", "verdict": verdict, "reason": "test", "is_json": false, "items": [item]});
-        let ends = self.call(order).await?;
+        let ends = self.call(order(verdict, item)).await?;
         ensure!(ends[0]["end"] == expected, "{verdict}: {ends}");
         Ok(ends[0]["text"].clone())
     }
+}
+
+fn order(verdict: &str, item: &Value) -> Value {
+    json!({"ask": "verdict", "verdict": verdict, "reason": "test", "is_json": false, "items": [item]})
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_verdict_whose_reply_is_lost_is_not_called_undone_and_spares_the_next_attempt() -> Result<()> {
+    let cluster = TestCluster::prepare(program!(), Spec::nodes(1).shards(1))?;
+    let answers: Arc<Direction> = Arc::default();
+    let link = Link::open("127.0.0.1", cluster.client_addr(0), Arc::default(), Arc::clone(&answers)).await?;
+    cluster.reroute(0, |node| cluster.peer_addr(node), |_| link.addr().to_owned())?;
+    cluster.launch_all()?;
+    cluster.all_ready().await?;
+    let post = async |verb: &str, mut body: Value| -> Result<Value> {
+        (body["operation"], body["key"]) = (json!("pay"), json!("order-1"));
+        let answer =
+            http::post(&cluster.api_addr(0), &format!("/v1/{verb}"), &body.to_string(), WITHIN).await?;
+        Ok(answer.body)
+    };
+    let claim = json!({"request": {}, "lease_ms": 600_000});
+    let first = post("claim", claim.clone()).await?;
+    post("release", json!({"token": first["token"], "unknown": true})).await?;
+    let hapax = Hapax::new(cluster.program(), link.addr());
+    let console = Console::of(&hapax).await?;
+    let rows = console.inbox(1, "[]").await?;
+
+    // The reply is under way while the next attempt begins. On a machine that stalls it arrives, and is no less true.
+    answers.change(|rule| rule.delay = Duration::from_millis(400));
+    let lose = async {
+        let next = until("the next attempt", WITHIN, async || match post("claim", claim.clone()).await {
+            Ok(reply) if reply["reply"] == "granted" => Ok(reply),
+            other => Err(format!("{other:?}")),
+        })
+        .await?;
+        ensure!(link.reset() > 0);
+        answers.change(|rule| rule.delay = Duration::ZERO);
+        Ok(next)
+    };
+    let (ends, next) = tokio::try_join!(console.call(order("nothing_happened", &rows[0])), lose)?;
+    ensure!(ends[0]["end"] == "unknown" || ends[0]["end"] == "settled", "{ends}");
+    let renewed = post("renew", json!({"token": next["token"], "seq": 1})).await?;
+    ensure!(renewed["reply"] == "renewed", "{renewed}");
+    cluster.finish()
 }

@@ -52,7 +52,7 @@ pub(crate) fn add_table(sheet: &mut Sheet, balances: &Balances, limit: usize) {
         }
     }
     add_not_enforced(sheet, balances, limit);
-    let partial = if balances.is_partial { "; some calls are missing, or under OTHER" } else { "" };
+    let partial = if balances.is_partial { "; some calls may be missing, or under OTHER" } else { "" };
     sheet
         .say(format!("the balance of the last {}, those in trouble first{partial}", age(balances.covers_ms)));
 }

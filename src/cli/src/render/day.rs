@@ -23,8 +23,8 @@ pub(crate) fn add_to(sheet: &mut Sheet, day: &Day, at_ms: u64, is_whole: bool) {
     ));
 
     let hit_rate = match day.hits_and_misses {
-        0 => String::new(),
-        all => format!("; hit rate: {}", share(day.hits as f64 / all as f64)),
+        all @ 1.. if is_whole => format!("; hit rate: {}", share(day.hits as f64 / all as f64)),
+        _ => String::new(),
     };
     match day.possibly_ran_twice.filter(|runs| is_whole || *runs > 0) {
         None => sheet.say(format!("possibly ran twice: not known{hit_rate}")),
@@ -65,6 +65,7 @@ mod tests {
 
         (day.claims, day.hits, day.hits_and_misses) = (135, 30, 135);
         assert!(text(&day, false).contains("at least") && text(&day, false).contains("twice: not known"));
+        assert!(!text(&day, false).contains("hit rate"));
         assert!(text(&day, true).contains("twice: none seen; hit rate: 22.2 %"));
 
         (day.possibly_ran_twice, day.possibly_ran_twice_value) = (Some(1200), vec![Amount::new("EUR", 150)]);

@@ -24,6 +24,8 @@ async fn without_a_witness_the_home_stops_with_its_standby_until_it_is_forced() 
     world.kill(US)?;
     world.sees(EU, "its horizon pass", |route| !route.is_serving).await?;
     is_unavailable(&world, EU, "no other region has confirmed").await?;
+    let status = world.cluster(EU).command().run(&["status", "--json"]).await?.json()?;
+    ensure!(status["state"]["condition"] == "down", "{status}");
     world.refuses(EU, FAILOVER, "no second vote").await?;
     world.insist(EU, FORCE).await?;
     keep(&eu, "forced").await?;

@@ -13,15 +13,19 @@ pub(super) const SHOWN_MAX: usize = 250;
 const PARENTS_MAX: usize = 50;
 /// The running claims of one report.
 pub const OLDEST_MAX: usize = 20;
+/// A node that has started later than this after another has probably restarted, and lost its counts.
+const STARTS_APART_MS_MAX: u64 = 60_000;
 
 /// The balances of the cluster; `None` stands for a node that has reported none.
 #[must_use]
 pub fn merge<'a>(parts: impl IntoIterator<Item = Option<&'a Balances>>) -> Balances {
     let parts: Vec<_> = parts.into_iter().collect();
     // The counts of all are added, so a node that has just started does not shorten their time.
+    let covers_ms = parts.iter().flatten().map(|part| part.covers_ms).max().unwrap_or(0);
+    let lacks_calls = |it: &Balances| it.is_partial || covers_ms - it.covers_ms > STARTS_APART_MS_MAX;
     let mut all = Balances {
-        covers_ms: parts.iter().flatten().map(|part| part.covers_ms).max().unwrap_or(0),
-        is_partial: parts.iter().any(|part| part.is_none_or(|it| it.is_partial)),
+        covers_ms,
+        is_partial: parts.iter().any(|part| part.is_none_or(lacks_calls)),
         rows: sums(parts.iter().flatten().flat_map(|part| &part.rows)),
         parents: sums(parts.iter().flatten().flat_map(|part| &part.parents)),
     };

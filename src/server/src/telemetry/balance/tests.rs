@@ -59,9 +59,10 @@ fn a_node_without_a_balance_makes_the_sum_partial() {
 }
 
 #[test]
-fn a_node_that_has_just_started_does_not_shorten_the_time() {
+fn a_node_that_has_just_started_does_not_shorten_the_time_but_may_have_lost_counts() {
     let [old, new] = [300_000, 3_000].map(|covers_ms| Balances { covers_ms, ..Balances::default() });
-    assert_eq!(merge([Some(&old), Some(&new)]).covers_ms, 300_000);
+    let all = merge([Some(&old), Some(&new)]);
+    assert_eq!((all.covers_ms, all.is_partial), (300_000, true));
 }
 
 #[test]

@@ -44,7 +44,7 @@ function balanceSection({ covers_ms: covers, is_partial: isPartial, rows, parent
     ["Running", "", (row) => [count(row.running), row.running > 0 && el("div", { class: "soft" }, `oldest ${age(row.oldest_running_ms)}`)]],
   ];
   const about = [rows.length === 0 ? `no calls in the last ${age(covers)}` : `the last ${age(covers)}, those in trouble first`,
-    isPartial && "; some calls are missing, or count under all others"];
+    isPartial && "; some calls may be missing, or count under all others"];
   return [
     parents.length > 0 && section("parents", "Balance by parent", "the sums of the tenants directly below each",
       table("parents", parents, 3, pairKey, columns)),

@@ -210,7 +210,8 @@ function alarms(state, further) {
       el("summary", {},
         el("span", { class: "kind toned warn" }, alarm.kind.replaceAll("_", " ")),
         el("span", { class: "what" }, el("b", {}, joined(subject.map((it) => (it === "*" ? "all tenants" : named(it))), " · ")), " ", named(alarm.summary)),
-        el("span", { class: "age soft" }, `for ${age(state.at_ms - alarm.since_ms)}`),
+        el("span", { class: "age soft" },
+          alarm.last_seen_ms ? `last seen ${age(state.at_ms - alarm.last_seen_ms)} ago` : `for ${age(state.at_ms - alarm.since_ms)}`),
         el("span", { class: "opener" }, "What to do")),
       evidence(alarm, state.at_ms, further));
   };

@@ -82,7 +82,7 @@ function figures(state) {
   const twice = day.possibly_ran_twice ?? null;
   const [atStake, moreAtStake] = limited("at-stake", day.possibly_ran_twice_value ?? [], 2);
   const twiceAbout = atStake.length > 0 ? [el("ul", {}, atStake.map((it) => el("li", {}, money(it)))), moreAtStake] : "runs, by an estimate";
-  const stoppedAbout = day.hits_and_misses > 0 ? `duplicates; the hit rate is ${share(day.hits / day.hits_and_misses)}` : "duplicates";
+  const stoppedAbout = isWhole && day.hits_and_misses > 0 ? `duplicates; the hit rate is ${share(day.hits / day.hits_and_misses)}` : "duplicates";
   const [amounts, more] = limited("amounts", day.protected, 3);
   const worth = amounts.length === 0 ? sum(0, isWhole) : [el("ul", {}, amounts.map((it) => el("li", {}, money(it)))), more];
   const isLong = amounts.length > 1 || amounts.some((it) => it.minor_units.length > 8);

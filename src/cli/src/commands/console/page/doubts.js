@@ -76,7 +76,7 @@ function drawInbox(shown) {
   if (shown.found > 0) return [omissions, inboxFigures(shown, isWhole), section("inbox", "To settle", about, inboxTable(shown))];
 
   const none = isWhole ? "Nothing is in doubt, in all that your roles let you see." : "It is not known whether anything is in doubt.";
-  const text = shown.all > 0 ? `None of the ${count(shown.all)} that were read matches this filter.` : none;
+  const text = shown.all > 0 ? `This filter matches nothing in the list of ${count(shown.all)}.` : none;
   return [omissions, section("inbox", "To settle", about, el("p", { class: "card padded" }, shown.is_reading ? "Reading…" : text))];
 }
 

@@ -73,7 +73,7 @@ function recordSection(found) {
       ["Until", record.until_ms && dateOf(record.until_ms)],
       ["Attempt", `${record.attempt}, with the token ${record.token}${record.marked ? ", past its point of no return" : ""}`],
       ["Amount", record.value], ["Label", record.label], ["Holder's reason", record.release_reason], ["Trace", record.first_trace],
-      ["Holder", record.holder && named(`${record.holder.name}, since ${dateOf(record.holder.granted_at_ms)}`)],
+      [record.state === "claimed" ? "Holder" : "Last holder", record.holder && named(`${record.holder.name}, since ${dateOf(record.holder.granted_at_ms)}`)],
       [record.flow?.blocked ? "Steps, blocked" : "Steps",
         record.flow?.form === "steps" && named(record.flow.steps.map((step) => `${step.name}: ${spaced(step.status)}`).join(", "))],
       ["HTTP status", record.metadata?.status],
