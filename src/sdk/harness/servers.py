@@ -22,7 +22,7 @@ STOP_TIMEOUT_S = 30
 
 
 @contextlib.contextmanager
-def postgresql(directory: Path) -> Iterator[dict[str, str]]:
+def postgresql(directory: Path, syncs: bool = False) -> Iterator[dict[str, str]]:
     found = next(Path("/usr/lib/postgresql").glob("*/bin/initdb"), None) or shutil.which("initdb")
     if not found:
         raise SystemExit("the tests need PostgreSQL: install the package postgresql")
@@ -39,7 +39,8 @@ def postgresql(directory: Path) -> Iterator[dict[str, str]]:
                    cwd=data, check=True, stdout=subprocess.DEVNULL)
 
     port = free_ports()
-    command = [*as_owner, f"{programs}/postgres", "-D", str(data), "-F", "-h", "127.0.0.1", "-p", str(port), "-k", ""]
+    command = [*as_owner, f"{programs}/postgres", "-D", str(data), "-h", "127.0.0.1", "-p", str(port), "-k", ""]
+    command += [] if syncs else ["-F"]
     with Server(command, {}, directory / "postgresql", port) as server:
         try:
             server.wait()

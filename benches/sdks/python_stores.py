@@ -1,0 +1,92 @@
+"""The same work behind each store, as its manual shows it. A process imports only the store that it calls."""
+
+import warnings
+from collections.abc import Callable
+from dataclasses import dataclass
+from importlib import import_module
+from typing import Any
+
+Order = dict[str, Any]
+OPERATION = "payments.charge"
+
+#: The key of each run of the work.
+runs: list[str] = []
+
+
+@dataclass(frozen=True)
+class Load:
+    language: str
+    callers: int
+    lines: int
+    steps: int
+    is_async: bool
+    store: str
+    address: str
+    sdk: str
+    seconds: float
+    warm_up: float
+
+
+def work(order: Order) -> Order:
+    runs.append(order["order"])
+    return order
+
+
+def hapax(load: Load) -> Any:
+    package = import_module("hapax")
+    client = package.Client(load.address)
+    if not load.steps:
+        return lambda order: client.execute(OPERATION, order["order"], order, lambda _: work(order)).value
+
+    def place(run: Any, order: Order) -> Order:
+        for step in range(load.steps):
+            run.step(f"step-{step}", lambda _: work(order))
+        return order
+
+    return package.flow(OPERATION, key=lambda order: order["order"], client=client)(place)
+
+
+def hapax_async(load: Load) -> Any:
+    client = import_module("hapax").AsyncClient(load.address)
+
+    async def execute(order: Order) -> Any:
+        async def charge(_: object) -> Order:
+            return work(order)
+
+        return (await client.execute(OPERATION, order["order"], order, charge)).value
+
+    return execute
+
+
+def powertools(load: Load) -> Any:
+    """It compares the request, as Hapax does."""
+    package = import_module("aws_lambda_powertools.utilities.idempotency")
+    store = import_module(f"{package.__name__}.persistence.cache").CachePersistenceLayer(url=load.address)
+    config = package.IdempotencyConfig(event_key_jmespath="order", payload_validation_jmespath="@")
+    warnings.simplefilter("ignore")  # Outside of Lambda, each call warns that it has no deadline.
+    charge = package.idempotent_function(work, data_keyword_argument="order", config=config, persistence_store=store)
+    return lambda order: charge(order=order)
+
+
+def dbos(load: Load) -> Any:
+    """Without steps the workflow does the work itself, which saves a write. It does not compare the request."""
+    package = import_module("dbos")
+    package.DBOS(config={"name": "shop", "system_database_url": load.address, "run_admin_server": False, "log_level": "ERROR"})
+    step = package.DBOS.step()(work)
+
+    def place(order: Order) -> Order:
+        for _ in range(load.steps):
+            step(order)
+        return order if load.steps else work(order)
+
+    workflow = package.DBOS.workflow()(place)
+    package.DBOS.launch()
+
+    def execute(order: Order) -> Any:
+        with package.SetWorkflowID(order["order"]):
+            return workflow(order)
+
+    return execute
+
+
+STORES: dict[str, Callable[[Load], Any]] = {"Hapax": hapax, "Powertools": powertools, "DBOS": dbos}
