@@ -16,7 +16,7 @@ from typing import Any, Final, NoReturn
 from . import _transactions
 from ._doubt import is_due, of_answer
 from ._first_sent import first_sent_members, queued_at_members
-from ._forms import BYTES
+from ._forms import BYTES, loaded
 from ._hints import result_hint
 from ._joined import REMEDY, is_of_one_step
 from ._lazy import Finish, Layer, restore
@@ -79,7 +79,7 @@ class Attempt:
         members.update(revision_members(members) | first_sent_members(members) | queued_at_members(members.pop("queued_at", None)))
         self._request = request_of(request, members.get("fields"))
         key = bytes(key) if isinstance(key, BYTES) else str(key) if isinstance(key, uuid.UUID) else key
-        self.claim: Answer = {"tenant": tenant, "operation": operation, "key": key, "request": self._request.form, **members}
+        self.claim: Answer = {"tenant": tenant, "operation": operation, "key": key, "request": self._request, **members}
         if self._request.claimed_types:
             self.claim["types"] = self._request.claimed_types
         raw_key = key.encode(errors="replace") if isinstance(key, str) else key
@@ -200,7 +200,8 @@ class Attempt:
         complete = partial(run._complete, "success", form, options.retention_ms, headers, if_unrecorded)
 
         def outcome(replayed: bool, answer: Answer) -> Executed[Any]:
-            return _executed(self._decoded(form) if self._has_hook and form is not NO_FORM else value, replayed, answer, layers)
+            given = self._decoded(loaded(form)) if self._has_hook and form is not NO_FORM else value
+            return _executed(given, replayed, answer, layers)
 
         # A success is recorded only when the work is over, and it is not while its writes can be rolled back.
         self._writes.is_working = False

@@ -27,13 +27,13 @@ from ._first_sent import first_sent_members
 from ._flows.attempts import attempt_of
 from ._flows.databases import database_of, waiter
 from ._flows.prune import prune
-from ._forms import BYTES, result_json
+from ._forms import BYTES, body_json
 from ._http.rules import Rules, check_rules
 from ._lazy import Finish, Layer, finish, needs_loop
 from ._marking import Claimant, Marks, Sends
 from ._options import Exceptions, Hook, check_work, recovery_of, take_options
 from ._recover import Reconciled, Resolver
-from ._request import request_of
+from ._request import Request, request_of
 from ._revisions import revision_members
 from ._run import Executed, Run, T, with_base64
 from ._scope import note_claim
@@ -187,12 +187,12 @@ class Client:
         if verb == "release" and body.get("reason") is not None:
             body["reason"] = message(body["reason"])
         if "request" in body:
-            body["request"] = request_of(body["request"]).form
+            body["request"] = (given if isinstance(given := body["request"], Request) else request_of(given)).form
         if isinstance(body.get("request"), BYTES):
             body["fingerprint"] = hashlib.sha256(body.pop("request")).hexdigest()
         with_base64(body)
         hold = min(body.get("wait_ms") or 0, 60_000) / 1000
-        return self._ask(f"/v1/{verb}", result_json(body), timeout or self._timeout, hold, traceparent, sends)
+        return self._ask(f"/v1/{verb}", body_json(body), timeout or self._timeout, hold, traceparent, sends)
 
     def records(self, **query: Any) -> Iterator[Answer]:
         """All records, or those of an `operation` or in a `state` such as `in_doubt`. A `key` is a string, or bytes."""

@@ -7,6 +7,7 @@ import base64
 import dataclasses
 import datetime
 import enum
+import functools
 import ipaddress
 import json
 import math
@@ -24,6 +25,10 @@ BYTES: Final = (bytes, bytearray, memoryview)
 MAPPINGS: Final = (dict, frozendict, types.MappingProxyType, UserDict, ChainMap)
 SEQUENCES: Final = (list, tuple, deque, UserList, KeysView, ValuesView)
 SETS: Final = (set, frozenset)
+#: A value of exactly one of these types is its own form, and has no parts. Each walk passes over it without a call.
+LEAVES: Final = frozenset({str, int, bool, type(None)})
+_CLASSES_MAX: Final = 1024
+_ENCODER: Final = json.JSONEncoder(ensure_ascii=False, check_circular=False, allow_nan=False, separators=(",", ":"))
 _WRITTEN_BY_STR: Final = (
     Decimal, Fraction, uuid.UUID, pathlib.PurePath,
     ipaddress.IPv4Address, ipaddress.IPv6Address, ipaddress.IPv4Network, ipaddress.IPv6Network,
@@ -34,9 +39,38 @@ class BadValueError(TypeError, ValueError):
     """A value that cannot be used. Callers catch either base class, as they do for `json.dumps`."""
 
 
+@dataclasses.dataclass(frozen=True, slots=True)
+class Written:
+    """A form as JSON text. `was_plain` is what `is_plain` said of its value."""
+
+    text: bytes
+    was_plain: bool = dataclasses.field(default=False, compare=False, repr=False)
+
+
+def loaded(form: Any) -> Any:
+    """A new copy of a form that is `Written`; any other as it is."""
+    return json.loads(form.text) if isinstance(form, Written) else form
+
+
 def to_json(form: Any) -> bytes:
     """The text of a value that consists of JSON types only."""
-    return json.dumps(form, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
+    return _ENCODER.encode(form).encode()
+
+
+def is_plain(value: Any, names: set[str]) -> bool:
+    """Whether it consists of exactly the types that `json` reads, and so is its own form. Collects the names of its members."""
+    if type(value) is dict:
+        for name, item in value.items():
+            if type(name) is not str or not (type(item) in LEAVES or is_plain(item, names)):
+                return False
+        names.update(value)
+        return True
+    if type(value) is list:
+        for item in value:  # noqa: SIM110
+            if not (type(item) in LEAVES or is_plain(item, names)):
+                return False
+        return True
+    return type(value) in LEAVES or (type(value) is float and math.isfinite(value))
 
 
 def sort_key(form: Any) -> str:
@@ -51,12 +85,30 @@ def is_scalar(value: object) -> bool:
 
 def is_pydantic(value: object, *names: str) -> bool:
     """Whether the value is an instance of one of these classes of pydantic, which need not be installed."""
-    return any(kind.__name__ in names and kind.__module__.startswith("pydantic") for kind in type(value).__mro__)
+    kind: type = type(value)
+    return not _bases_from(kind, "pydantic").isdisjoint(names)
 
 
 def is_of_stripe(value: object) -> bool:
     """Whether it is an object of Stripe's client. Before version 15 of that, each is a dict."""
-    return any(kind.__name__ == "StripeObject" and kind.__module__.startswith("stripe.") for kind in type(value).__mro__)
+    kind: type = type(value)
+    return "StripeObject" in _bases_from(kind, "stripe.")
+
+
+@functools.lru_cache(maxsize=_CLASSES_MAX)
+def _bases_from(kind: type, package: str) -> frozenset[str]:
+    return frozenset(base.__name__ for base in kind.__mro__ if base.__module__.startswith(package))
+
+
+@functools.lru_cache(maxsize=_CLASSES_MAX)
+def fields_of(kind: Any) -> tuple[dataclasses.Field[Any], ...]:
+    """Those of a dataclass."""
+    return dataclasses.fields(kind)
+
+
+@functools.lru_cache(maxsize=_CLASSES_MAX)
+def _slots(kind: type) -> list[str]:
+    return [name for base in kind.__mro__ for name, it in vars(base).items() if isinstance(it, types.MemberDescriptorType)]
 
 
 def own_dict(value: Any) -> dict[Any, Any] | None:
@@ -103,20 +155,20 @@ def member_name(key: object) -> str | None:
         return None
 
 
-def own_attributes(value: object, *, with_private: bool) -> dict[str, Any]:
+def own_attributes(value: object, *, with_private: bool, known: Collection[str] = ()) -> dict[str, Any]:
     """The attributes and slots of an instance. Cached properties are left out: they differ between a call and its retry."""
-    kind = type(value)
-    slots = [name for base in kind.__mro__ for name, it in vars(base).items() if isinstance(it, types.MemberDescriptorType)]
-    stored = [name for name in getattr(value, "__dict__", ()) if not hasattr(getattr(kind, name, None), "__get__")]
+    kind: type = type(value)
+    stored = [name for name in getattr(value, "__dict__", ())
+              if name not in known and not hasattr(getattr(kind, name, None), "__get__")]
     hidden = "__" if with_private else "_"
-    return {name: getattr(value, name, None) for name in slots + stored if not name.startswith(hidden)}
+    return {name: getattr(value, name, None) for name in _slots(kind) + stored if not name.startswith(hidden)}
 
 
 def record_fields(value: Any, *, with_private: bool = False) -> dict[str, Any] | None:
     """All fields of a dataclass, a pydantic model or a namespace, also undeclared ones; None for other values."""
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        declared = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-        return declared | own_attributes(value, with_private=with_private)
+        declared = {field.name: getattr(value, field.name) for field in fields_of(type(value))}
+        return declared | own_attributes(value, with_private=with_private, known=declared)
     if is_pydantic(value, "BaseModel"):
         if not hasattr(value, "model_dump"):  # Version 1.
             return dict(vars(value))
@@ -138,6 +190,13 @@ def result_json(value: object) -> bytes:
         raise BadValueError("the value contains itself, or is nested too deeply") from None
 
 
+def body_json(members: dict[str, Any]) -> bytes:
+    """The text of a call. It takes that of a member which is `Written` as it is."""
+    own = {name: it for name, it in members.items() if type(it) is not Written}
+    taken = [b",%s:%s" % (to_json(name), it.text) for name, it in members.items() if name not in own]
+    return b"".join([result_json(own)[:-1], *taken, b"}"])
+
+
 def result_form(value: Any) -> Any:
     """The value as JSON types."""
     # Loops, not comprehensions: with one frame for each level, this goes as deep as `json` does.
@@ -146,18 +205,20 @@ def result_form(value: Any) -> Any:
     if isinstance(value, MAPPINGS):
         members = {}
         for key, item in value.items():
-            name = member_name(key)
+            name = key if type(key) is str else member_name(key)
             if name is None or name in members:
                 raise BadValueError(f"a key of type {type(key).__name__} has no name of its own in JSON")
-            members[name] = result_form(item)
+            members[name] = item if type(item) in LEAVES else result_form(item)
         return members
     if isinstance(value, (*SEQUENCES, *SETS)):
         items = []
         for item in value:
-            items.append(result_form(item))  # noqa: PERF401
+            items.append(item if type(item) in LEAVES else result_form(item))  # noqa: PERF401
         return sorted(items, key=sort_key) if isinstance(value, SETS) else items
     if isinstance(value, enum.Enum):
         return result_form(value.value)
+    if type(value) is Written:
+        return loaded(value)
     if is_pydantic(value, "BaseModel"):  # As the model writes itself: it can read that, and its excluded fields stay out.
         return result_form(dumped(value))
     fields = record_fields(value)

@@ -11,7 +11,7 @@ import inspect
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Sequence
 from typing import Any, Final
 
-from ._forms import MAPPINGS, SEQUENCES, SETS, is_scalar, record_fields
+from ._forms import LEAVES, MAPPINGS, SEQUENCES, SETS, is_scalar, record_fields
 from ._scope import own_task
 
 _LOOP_CHECK_INTERVAL_S: Final = 5.0
@@ -142,7 +142,7 @@ def check_finished(result: object) -> None:
             unfinished.append(value)
             continue
         try:
-            stack.extend(_parts(value))
+            stack += [part for part in _parts(value) if type(part) not in LEAVES]
         except Exception:  # Such a value has no JSON form either, and is reported as that.
             continue
     for value in unfinished:

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from decimal import Decimal
 from typing import Any, Final
 
-from ._forms import result_form
+from ._forms import LEAVES, fields_of, result_form
 from ._hints import class_of, field_hints, options_of
 from ._tags import AS_JSON, JSON_KEY, MAPPING_TYPES, OF_STRIPE, SCALARS, SEQUENCE_TYPES, Tag
 
@@ -24,7 +24,9 @@ _BUILT_IN: Final[dict[str, Any]] = {kind.__name__: kind for kind in (*SCALARS, *
 
 def rebuild(form: Any, tag: Tag, hint: Any) -> Any:
     """Raises an exception if the form does not fit, as when it lacks a field that has no default."""
-    if tag == AS_JSON or (tag is None and hint is Any) or isinstance(form, bytes):
+    if tag is None and (hint is Any or (type(form) is hint and hint in LEAVES)):
+        return form
+    if tag == AS_JSON or isinstance(form, bytes):
         return form
     if tag is None:
         return _by_hint(form, list(options_of(hint)))
@@ -121,7 +123,7 @@ def _instance(form: Any, tag: Tag, hint: Any) -> Any:
 
 
 def _dataclass(kind: Any, members: dict[str, Any]) -> Any:
-    fields = dataclasses.fields(kind)
+    fields = fields_of(kind)
     for field in fields:
         if field.name not in members and field.default is field.default_factory is dataclasses.MISSING:
             raise LookupError(f"it lacks `{field.name}` of {kind.__name__}")

@@ -7,6 +7,7 @@ record and the retry have one; otherwise the JSON form does."""
 
 import contextlib
 import enum
+import functools
 import hashlib
 import json
 import re
@@ -17,12 +18,15 @@ from typing import Any, Final, cast
 
 from ._forms import (
     BYTES,
+    LEAVES,
     MAPPINGS,
     SEQUENCES,
     SETS,
     BadValueError,
+    Written,
     declared_names,
     is_of_stripe,
+    is_plain,
     is_pydantic,
     is_scalar,
     member_name,
@@ -48,9 +52,9 @@ _Note = tuple[str, str]
 
 @dataclass(frozen=True)
 class Request:
-    """A copy of a request as JSON types or bytes, and the digests of its types: for the outcome, and for the claim."""
+    """A copy of a request as JSON text or bytes, and the digests of its types: for the outcome, and for the claim."""
 
-    form: Any
+    form: Written | bytes
     types: str | None = None
     claimed_types: str | None = None
 
@@ -60,9 +64,11 @@ def request_of(value: object, fields: object = None) -> Request:
     if isinstance(value, BYTES):
         return Request(bytes(value))
     notes: list[_Note] = []
+    names: set[str] = set()
     try:
-        form = _form(value, "", notes)
-        to_json(form)
+        if is_plain(value, names) and not any(map(_is_ambiguous, names)):
+            return Request(Written(to_json(value)))
+        form = Written(to_json(_form(value, "", notes)))
     except RecursionError:
         raise BadValueError("the request contains itself, or is nested too deeply") from None
     except (TypeError, ValueError) as error:
@@ -73,6 +79,11 @@ def request_of(value: object, fields: object = None) -> Request:
     stored = _stored(notes)
     has_classes = any(note.startswith("class ") for _, note in notes)
     return Request(form, _digest(stored)[:32] if stored else None, f"python:{_digest(notes)}" if has_classes else None)
+
+
+@functools.lru_cache(maxsize=1024)
+def _is_ambiguous(name: str) -> bool:
+    return bool(_AMBIGUOUS_NAME.fullmatch(name))
 
 
 def _stored(notes: list[_Note]) -> list[_Note]:
@@ -94,6 +105,8 @@ def _class_notes(value: Any) -> Iterable[str]:
 
 
 def _form(value: Any, at: str, notes: list[_Note]) -> Any:
+    if type(value) in LEAVES:
+        return value
     if isinstance(value, enum.Enum):
         notes.extend((at, note) for note in _class_notes(value))
         return _form(value.value if not is_scalar(value) else _bare(value), at, notes)
@@ -131,13 +144,17 @@ def _bare(member: Any) -> Any:
 
 def _mapping_form(pairs: list[tuple[Any, Any]], at: str, notes: list[_Note], declared: Collection[str] = ()) -> Any:
     """The node takes a null for an absent member, unless it is noted. Only a `declared` field is not."""
-    names = [name for key, _ in pairs if (name := member_name(key)) is not None]
+    names = [name for key, _ in pairs if (name := key if type(key) is str else member_name(key)) is not None]
     if len(set(names)) < len(pairs):
         return _tagged("$map", _unordered(pairs, f"{at}/$map", notes), at, notes)
     members = {}
     for name, (key, item) in zip(names, pairs, strict=True):
+        is_noted = type(key) is not str or _is_ambiguous(name)
+        if not is_noted and item is not None and type(item) in LEAVES:
+            members[name] = item
+            continue
         here = f"{at}/{name.replace('~', '~0').replace('/', '~1')}"
-        if type(key) is not str or _AMBIGUOUS_NAME.fullmatch(name):
+        if is_noted:
             notes.append((here, f"key {type(key).__name__}"))
         members[name] = _form(item, here, notes)
         if members[name] is None and (item is not None or name not in declared):

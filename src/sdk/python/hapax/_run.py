@@ -237,7 +237,7 @@ class Run:
 
     def _complete(self, outcome: str, form: Any, retention_ms: int | None, headers: Sequence[tuple[str, str]] = (),
                   value: Any = None, keep: bool = True, **more: Any) -> Answer:
-        """Stores `form`: JSON types, bytes or NO_FORM. If that fails, the exception has `value`."""
+        """Stores `form`: JSON types or text, bytes or NO_FORM. If that fails, the exception has `value`."""
         kept = members_of(form, headers, keep)
         keep = "result" in kept
         try:

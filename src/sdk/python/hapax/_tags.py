@@ -26,6 +26,7 @@ from typing import Any, Final
 
 from ._forms import (
     BYTES,
+    LEAVES,
     MAPPINGS,
     SEQUENCES,
     SETS,
@@ -66,7 +67,7 @@ JSON_KEY: Final = "key"
 
 def tag_of(value: Any) -> Tag:
     """The tag of a value that has a JSON form."""
-    if value is None or type(value) in (str, int, float, bool):
+    if type(value) in LEAVES or type(value) is float:
         return None
     if isinstance(value, enum.Enum):
         return _of_class(value, tag_of(value.value))
@@ -117,7 +118,7 @@ def _of_sequence(value: Any) -> Tag:
 
 
 def _of_mapping(mapping: Any, name: str) -> Tag:
-    values = {member_name(key): tag for key, item in mapping.items() if (tag := tag_of(item))}
+    values = {member_name(key): tag for key, item in mapping.items() if type(item) not in LEAVES and (tag := tag_of(item))}
     keys = {member_name(key): _of_key(key) for key in mapping if type(key) is not str}
     return [name, values, keys] if values or keys or name != "dict" else None
 

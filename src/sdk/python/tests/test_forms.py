@@ -14,7 +14,7 @@ from random import Random
 from uuid import UUID
 
 import hapax
-from hapax._forms import result_json, to_json
+from hapax._forms import loaded, result_json
 from hapax._request import request_of
 
 from .support import OPERATION, KeyedTest, raising
@@ -26,6 +26,12 @@ SCALARS = JSON_SCALARS + OTHER_SCALARS
 def released_json(value):
     """What stored records hold."""
     return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
+
+
+def compared(value):
+    """What the node compares, for which the order of members means nothing."""
+    request = request_of(value)
+    return loaded(request.form), request.types, request.claimed_types
 
 
 def meaning(value):
@@ -65,7 +71,7 @@ class Properties(unittest.TestCase):
         random = Random(1)
         for _ in range(1000):
             value = json_value(random)
-            self.assertEqual(to_json(request_of(value).form), released_json(value))
+            self.assertEqual(request_of(value).form.text, released_json(value))
             self.assertEqual(result_json(value), released_json(value))
 
     def test_different_requests_never_share_form_and_types(self):
@@ -73,7 +79,7 @@ class Properties(unittest.TestCase):
         for _ in range(6000):
             value = any_value(random, SCALARS)
             request = request_of([value])
-            first = seen.setdefault((json.dumps(request.form, sort_keys=True), request.types), value)
+            first = seen.setdefault((json.dumps(loaded(request.form), sort_keys=True), request.types), value)
             self.assertEqual(meaning(value), meaning(first))
             repeats += first is not value
         self.assertGreater(min(len(seen), repeats), 500)
@@ -81,12 +87,12 @@ class Properties(unittest.TestCase):
     def test_equal_requests_have_one_form(self):
         for one, other in [({8, 0}, frozenset([0, 8])), (Decimal("100"), Decimal("1.00E+2")), (Decimal("-0.0"), Decimal(0)),
                            ({(1,): 1, (2,): 2}, {(2,): 2, (1,): 1}), ({1: Side.BUY, 2: 0}, {2: 0, 1: Side.BUY})]:
-            self.assertEqual(request_of(one), request_of(other))
+            self.assertEqual(compared(one), compared(other))
 
     def test_stored_forms_and_digests_never_change_and_do_not_depend_on_the_process(self):
         program = """from tests.test_forms import *
 request = request_of([{"b", "a", "c"}, {1: b"a"}, {(1, 2): Decimal("1.50")}, Charge(Side.BUY), Money(5, "EUR")])
-print(to_json(request.form).decode(), request.types)"""
+print(request.form.text.decode(), request.types)"""
         form = '[{"$set":["a","b","c"]},{"1":{"$bytes":"YQ=="}},{"$map":[[[1,2],"1.5"]]},{"amount":"buy"},5]'
         for seed in "12":
             printed = subprocess.check_output([sys.executable, "-B", "-c", program], env={"PYTHONHASHSEED": seed}, text=True)

@@ -112,7 +112,7 @@ class Flow(Decorated):
             if self._has_key:
                 request = request_of(self._request_of(args, kwargs), fields := self._options.get("fields"))
                 claim = {name: it for name, it in run._claim.items() if name != "wait_ms"}
-                claim.update(request=request.form, types=request.claimed_types, fields=fields)
+                claim.update(request=request, types=request.claimed_types, fields=fields)
                 run._client.call("claim", **claim, nonce=run._nonce)
         except Exception as error:
             if isinstance(error, HapaxError) and not isinstance(error, Mismatch):

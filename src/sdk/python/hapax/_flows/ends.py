@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .._forms import BYTES
+from .._forms import BYTES, loaded
 from .._joined import is_of_one_step
 from .._lazy import Layer, restore
 from .._options import ExceptionFilter, Hook
@@ -92,6 +92,8 @@ def form_in(end: End) -> Any:
 
 def _end(outcome: str, form: Any, headers: Sequence[tuple[str, str]]) -> End:
     end = {"outcome": outcome, "metadata": {}, **members_of(form, headers, keep=True)}
+    if "result" in end:
+        end["result"] = loaded(end["result"])
     if isinstance(end.get("result"), bytes):
         end.update(result=base64.b64encode(end["result"]).decode(), result_encoding="base64")
         end["metadata"]["content_type"] = "application/octet-stream"

@@ -122,6 +122,13 @@ def test_a_transaction_without_atomic(states, end, state):
         transaction.set_autocommit(True)
 
 
+def test_a_change_of_the_result_before_the_commit_is_not_stored():
+    credit = hapax.idempotent("credit", key=lambda _: "k")(lambda sql: {"rows": execute(sql).rowcount})
+    with transaction.atomic():
+        credit(ledger.CREDIT).pop("rows")
+    assert credit(ledger.CREDIT) == {"rows": 1}
+
+
 def test_the_commit_completes_although_an_earlier_callback_fails(states):
     with pytest.raises(ZeroDivisionError), transaction.atomic():
         transaction.on_commit(lambda: 1 / 0)
