@@ -11,6 +11,7 @@ const crypto = process.getBuiltinModule("node:crypto");
 const diagnostics = process.getBuiltinModule("node:diagnostics_channel");
 const events = process.getBuiltinModule("node:events");
 const fs = process.getBuiltinModule("node:fs");
+const http = process.getBuiltinModule("node:http");
 const https = process.getBuiltinModule("node:https");
 const modules = process.getBuiltinModule("node:module");
 const os = process.getBuiltinModule("node:os");
@@ -21,4 +22,4 @@ const tls = process.getBuiltinModule("node:tls");
 const url = process.getBuiltinModule("node:url");
 const util = process.getBuiltinModule("node:util");
 
-module.exports = { asyncHooks, buffer, crypto, diagnostics, events, fs, https, modules, os, path, stream, timers, tls, url, util };
+module.exports = { asyncHooks, buffer, crypto, diagnostics, events, fs, http, https, modules, os, path, stream, timers, tls, url, util };

@@ -9,6 +9,7 @@ const { createHash } = require("./builtins.cjs").crypto;
 const { withAdvice } = require("./advice.cjs");
 const { Batches } = require("./batch.cjs");
 const { bodyOf } = require("./bodies.cjs");
+const { check, sender } = require("./connections.cjs");
 const { notFromNode } = require("./diagnosis.cjs");
 const { Failover } = require("./failover.cjs");
 const { noteClaim } = require("./inner-claims.cjs");
@@ -16,7 +17,6 @@ const { parse } = require("./json.cjs");
 const { warnOnce } = require("./log.cjs");
 const { checkDuration, demand } = require("./options.cjs");
 const { Ranks } = require("./ranks.cjs");
-const { check, secure } = require("./secure.cjs");
 const { chooseTrace } = require("./trace.cjs");
 const { HapaxError, InDoubt, InFlight, LostLease, Mismatch, RevisionConflict, Spent, Superseded, Unavailable } = require("./errors.cjs");
 
@@ -84,7 +84,7 @@ class Calls {
     let { nodes, security } = options;
     const { tenant = process.env.HAPAX_TENANT || "default", timeout_ms = 10_000, open = false, traceparent } = options;
     security ??= process.env.HAPAX_SECURITY_DIR;
-    this.#send = security ? secure(security) : plain;
+    this.#send = sender(security);
     nodes ??= process.env.HAPAX_NODES || "http://127.0.0.1:7431";
     /** @internal */
     this._nodes = (typeof nodes === "string" ? nodes.split(",") : nodes).map(baseUrlOf);
@@ -222,14 +222,6 @@ const headersOf = (traceparent, ranks) => ({
   ...(traceparent && { traceparent }),
   ...(ranks && { "Hapax-Rank": ranks }),
 });
-
-/** @type {ReturnType<typeof secure>} */
-async function plain(url, body, signal, headers) {
-  const response = await fetch(url, { method: body === undefined ? "GET" : "POST", headers, body, redirect: "error", signal });
-  const leader = response.headers.get("hapax-leader") ?? undefined;
-  const rank = response.headers.get("hapax-rank") ?? undefined;
-  return { status: response.status, text: await response.text(), leader, rank };
-}
 
 /** @param {Reply} reply @returns {Reply} */
 function fromNode(reply) {

@@ -29,7 +29,8 @@ const judged = new WeakMap();
  * Whether it is `Object.prototype` of any realm: Jest and `node:vm` have their own.
  * @param {object} prototype @returns {boolean}
  */
-const isRoot = (prototype) => Object.getPrototypeOf(prototype) === null && Object.hasOwn(prototype, "isPrototypeOf");
+const isRoot = (prototype) =>
+  prototype === Object.prototype || (Object.getPrototypeOf(prototype) === null && Object.hasOwn(prototype, "isPrototypeOf"));
 
 /**
  * Whether it is an object of no class.
@@ -78,12 +79,12 @@ function hiddenStateOf(object) {
 function hasUnlistedData(object) {
   /** @param {PropertyDescriptor} property @returns {boolean} */
   const isData = ({ value }) => ["number", "bigint", "string", "boolean"].includes(typeof value);
-  const own = Object.getOwnPropertyDescriptors(object);
-  if (Object.values(own).some((property) => !property.enumerable && isData(property))) return true;
+  const hasUnlisted = Object.getOwnPropertyNames(object).length > Object.keys(object).length;
+  if (hasUnlisted && Object.values(Object.getOwnPropertyDescriptors(object)).some((it) => !it.enumerable && isData(it))) return true;
   for (let above = Object.getPrototypeOf(object); above && !isRoot(above); above = Object.getPrototypeOf(above)) {
     if (Object.hasOwn(above, "constructor")) continue; // What a class's prototype holds is the same for all its instances.
     const inherited = Object.entries(Object.getOwnPropertyDescriptors(above));
-    if (inherited.some(([name, property]) => isData(property) && !Object.hasOwn(own, name))) return true;
+    if (inherited.some(([name, property]) => isData(property) && !Object.hasOwn(object, name))) return true;
   }
   return false;
 }

@@ -8,8 +8,7 @@
 const TLS_ALERT = "\x15\x03";
 const SILENT_CODES = new Set([
   "ECONNABORTED", "ECONNREFUSED", "ECONNRESET", "EHOSTDOWN", "EHOSTUNREACH", "ENETDOWN", "ENETUNREACH", "EPIPE", "ETIMEDOUT",
-  "ERR_SOCKET_CONNECTION_TIMEOUT", "UND_ERR_BODY_TIMEOUT", "UND_ERR_CONNECT_TIMEOUT", "UND_ERR_HEADERS_TIMEOUT",
-  "UND_ERR_RES_CONTENT_LENGTH_MISMATCH", "UND_ERR_SOCKET",
+  "ERR_SOCKET_CONNECTION_TIMEOUT",
 ]);
 
 /** A try ran out of time, or a proxy reached no node. */
@@ -24,9 +23,8 @@ function isSilence(error) {
 
 /** @param {any} error @returns {string} */
 function describe(error) {
-  // `fetch` gives the bytes that it could not parse.
-  if (String(error.cause?.data).startsWith(TLS_ALERT)) return "it speaks TLS: use https in HAPAX_NODES, and set HAPAX_SECURITY_DIR";
-  return error.cause?.message || error.message;
+  if (String(error.rawPacket).startsWith(TLS_ALERT)) return "it speaks TLS: use https in HAPAX_NODES, and set HAPAX_SECURITY_DIR";
+  return error.cause?.message || error.message || (error.errors?.[0] && describe(error.errors[0]));
 }
 
 /** The error for a response without a reply. @param {number} status @returns {Error} */

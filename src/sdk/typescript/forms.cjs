@@ -37,6 +37,10 @@ function unwrap(value, name) {
   return types.isBoxedPrimitive(converted) ? converted.valueOf() : converted;
 }
 
+/** @param {unknown} value @returns {boolean} */
+const isOwnForm = (value) =>
+  typeof value === "string" || Number.isFinite(value) || typeof value === "boolean" || value === undefined || value === null;
+
 /** Makes the forms of one request or result. After an error it is not used again. */
 class Forms {
   /** Whether any form so far has a tag. */
@@ -45,6 +49,8 @@ class Forms {
   instances = [];
   /** The place of each member that is null. @type {string[][]} */
   nulls = [];
+  /** Whether any has a part that `JSON.stringify` cannot write. */
+  #needsWriter = false;
   /** @type {(() => Promise<void>)[]} */ #reads = [];
   /** @type {Set<object>} */ #ancestors = new Set();
   /** @type {string[]} */ #path = [];
@@ -67,18 +73,26 @@ class Forms {
     for (const read of this.#reads.splice(0)) await read();
   }
 
+  /** The text of one of these forms: tagged, if any has a tag. @param {Form} form @returns {string} */
+  text(form) {
+    if (this.hasTags) return write(form, "tagged");
+    return this.#needsWriter ? write(form, "plain") : JSON.stringify(form);
+  }
+
   /**
    * The form of `given`, which its parent calls `name`; undefined where JSON leaves a member out.
    * @param {any} given @param {string} name @returns {Form | undefined}
    */
   of(given, name) {
+    if (isOwnForm(given)) return given;
     // Outside of containers, bytes have had a JSON form all along.
     if (this.#containers > 0 && types.isUint8Array(given)) return this.#tag("bytes", this.#bytes(given));
     const className = this.#isRequest ? classNameOf(given) : undefined;
     if (className !== undefined) this.instances.push([className, ...this.#path, name]);
     const value = unwrap(given, name);
-    if (value === undefined || value === null || typeof value === "string" || typeof value === "boolean") return value;
-    if (Number.isFinite(value) || value instanceof Raw) return value;
+    if (isOwnForm(value)) return value;
+    this.#needsWriter ||= value instanceof Raw || typeof value === "bigint";
+    if (value instanceof Raw) return value;
     if (typeof value === "bigint") return this.#isRequest ? value : this.#tag("bigint", String(value));
     if (typeof value === "number" && !this.#isRequest) return this.#tag("number", String(value));
     // Inside a result's JSON data these have always been left out, or null; no content is lost with them.
@@ -107,22 +121,22 @@ class Forms {
 
   /** @param {any} object @returns {Form} */
   #object(object) {
-    if (/** @type {any} */ (JSON).isRawJSON?.(object)) return new Raw(object.rawJSON);
+    if (/** @type {any} */ (JSON).isRawJSON(object)) return /** @type {Form} */ (this.of(new Raw(object.rawJSON), ""));
     const names = Object.keys(object);
-    /** @type {[string, Form][]} */
-    const members = [];
+    /** @type {Record<string, Form>} */
+    const members = {};
     let hasMethods = false;
     for (const name of names) {
       const value = object[name];
       const isMethod = !this.#isRequest && typeof value === "function" && !("toJSON" in value);
       hasMethods ||= isMethod;
       const form = isMethod ? undefined : this.of(value, name);
-      if (form !== undefined) members.push([name, form]);
+      if (form !== undefined) addMember(members, name, form);
       if (form === null || value?.rawJSON === "null") this.nulls.push([...this.#path, name]);
     }
-    const isEmptied = members.length === 0 && hasMethods;
+    const isEmptied = hasMethods && Object.keys(members).length === 0;
     if (isEmptied || this.hides(object, names.length === 0)) throw this.#noForm(describe(object));
-    return Object.fromEntries(members);
+    return members;
   }
 
   /**
@@ -264,6 +278,15 @@ class Forms {
     const place = JSON.stringify(this.#path.join("."));
     return new TypeError(`${place} is ${what}, which has no faithful JSON form: convert it, leave it out, or give it a toJSON method`);
   }
+}
+
+/**
+ * An assignment to an inherited name may set the prototype, or throw if that is frozen.
+ * @param {Record<string, Form>} members @param {string} name @param {Form} value @returns {void}
+ */
+function addMember(members, name, value) {
+  if (name in Object.prototype) Object.defineProperty(members, name, { value, enumerable: true });
+  else members[name] = value;
 }
 
 /** @param {object} object @returns {string} */

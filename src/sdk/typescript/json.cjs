@@ -57,8 +57,8 @@ function writeTagged({ tag, content }, style) {
   return `{"$${tag}":${text}}`;
 }
 
-/** A double holds every decimal of at most 15 digits whose exponent has at most two. */
-const LONG_NUMBER = /[\d.]{16}|\d[eE][+-]?\d{3}/;
+/** A double holds every decimal of at most 15 digits whose exponent has at most two. Digits within an id are no number. */
+const LONG_NUMBER = /(?:^|[:,[\s])-?(?:[\d.]{16}|[\d.]+[eE][+-]?\d{3})/;
 
 /**
  * A number that a double would round becomes a BigInt if it is written as an integer, otherwise a string with its digits.

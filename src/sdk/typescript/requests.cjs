@@ -60,7 +60,7 @@ async function requestMembers({ request, fields, fingerprint }) {
 
   const hasChoice = hasFields && forms.instances.length > 0;
   const named = hasChoice ? chosenTypes(request, chosenParts(request, fields)) : typesMembers(forms.instances, forms.nulls);
-  if (!forms.hasTags) return { request: new Raw(write(form, "plain")), fields, fingerprint, ...named };
+  if (!forms.hasTags) return { request: new Raw(forms.text(form)), fields, fingerprint, ...named };
   if (fingerprint !== undefined && fingerprint !== null) throw new TypeError("fingerprint must not be combined with a request");
   await forms.read();
   return { fingerprint: `opaque:${digestOf(form)}`, ...named };

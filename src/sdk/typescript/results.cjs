@@ -31,7 +31,7 @@ async function packResult(value) {
   const form = forms.of(value ?? null, "result");
   if (form === undefined) throw new TypeError("toJSON of the result returned undefined");
   await forms.read();
-  return { data: write(form, forms.hasTags ? "tagged" : "plain"), hasTags: forms.hasTags };
+  return { data: forms.text(form), hasTags: forms.hasTags };
 }
 
 /**

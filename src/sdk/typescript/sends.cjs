@@ -23,7 +23,7 @@ class Sends {
       if (!reply || reply.answer.definite === true || ["replayed", "without_key"].includes(reply.answer.reply)) this.#unrefuted -= 1;
       return reply;
     } catch (/** @type {any} */ error) {
-      if (isNotConnected(error?.cause ?? error)) this.#unrefuted -= 1;
+      if (isNotConnected(error)) this.#unrefuted -= 1;
       throw error;
     }
   }
@@ -32,7 +32,7 @@ class Sends {
 /** @param {any} error @returns {boolean} */
 function isNotConnected(error) {
   if (Array.isArray(error?.errors)) return error.errors.every(isNotConnected); // One for each address of the host.
-  return ["connect", "getaddrinfo"].includes(error?.syscall) || error?.code === "UND_ERR_CONNECT_TIMEOUT";
+  return ["connect", "getaddrinfo"].includes(error?.syscall);
 }
 
 module.exports = { Sends };

@@ -66,6 +66,28 @@ export class Values {
     ];
     return this.pick(depth > 0 ? [...leaves, ...parents, ...parents, ...parents] : leaves)();
   }
+
+  /** Both kinds within each other, and now and then a part that has no form, or hides something. */
+  mixed(depth = 3) {
+    const inner = () => this.mixed(depth - 1);
+    const members = () => Object.fromEntries(this.some(() => [this.pick([...NAMES, "toJSON", "rawJSON", "pipe", "on"]), inner()]));
+    const circle = (object) => Object.assign(object, { b: [object] });
+    const odd = [
+      () => this.pick([NaN, Infinity, undefined, Symbol.iterator, () => 1, new Date(NaN), "\ud83d", JSON.rawJSON("null"), 5n]),
+      () => Object.defineProperty(members(), "hidden", { value: this.pick([1, "a", {}, null]) }),
+      () => Object.defineProperty(members(), "read", { get: () => 1, enumerable: this.below(2) === 0 }),
+      () => Object.defineProperty(members(), Symbol.toStringTag, { value: this.pick(["Response", "Map"]) }),
+      () => Object.assign(members(), { [Symbol.for("a")]: this.pick([1, undefined, () => 1]) }),
+      () => Object.assign(this.some(inner), { name: 1 }),
+      () => Object.assign(Object.create({ inherited: 1 }), members()),
+      () => Object.setPrototypeOf(members(), Order.prototype),
+      () => ({ pipe() {}, on() {}, a: 1 }),
+      () => circle({}),
+    ];
+    const leaves = [() => this.pick(LEAVES), () => this.pick(LEAVES), () => this.json(1), () => this.any(1)];
+    const parents = [members, members, () => this.some(inner)];
+    return this.pick(depth > 0 ? [...leaves, ...parents, ...parents, ...parents, this.pick(odd), this.pick(odd)] : leaves)();
+  }
 }
 
 class Order {

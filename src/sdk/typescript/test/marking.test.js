@@ -130,7 +130,7 @@ test("a claim without any effect is not released", async (context) => {
   assert.deepEqual(verbs(), ["marking", "marking"]);
   for (const [cause, mayHaveEffect] of [[{ syscall: "connect" }, false], [{ syscall: "read" }, true]]) {
     const sends = new Sends();
-    await assert.rejects(sends.count(() => Promise.reject(new Error("fetch failed", { cause }))));
+    await assert.rejects(sends.count(() => Promise.reject(Object.assign(new Error(), cause))));
     assert.equal(sends.mayHaveEffect, mayHaveEffect);
   }
 });

@@ -1,5 +1,6 @@
 /** Properties of requests, results and numbers over seeded values. They need no node. */
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { bodyOf } from "../bodies.cjs";
 import { parse } from "../json.cjs";
@@ -105,4 +106,21 @@ test("stored forms never change", async () => {
   assert.equal(await sent("complete", { result: value }), `{"result":${stored},"metadata":{"content_type":"application/vnd.hapax.js+json"}}`);
   const request = [value, new URLSearchParams("b=1&a=2"), new Headers({ a: "1" }), new FormData(), new File(["a"], "b")];
   assert.equal(await sent("get", { request }), '{"fingerprint":"opaque:33c20a3f8ea6033da76767157230cf4565538662869a6ffbc5cdfc51c22d8634"}');
+});
+
+test("seeded values keep the forms that stored records hold", async () => {
+  const [values, digests] = [new Values(7), []];
+  const attempt = (verb, members) => sent(verb, members).catch((error) => error.message);
+  for (let block = 0; block < 8; block += 1) {
+    const digest = createHash("sha256");
+    for (let round = 0; round < 400; round += 1) {
+      const [value, fields] = [values.mixed(), values.pick([undefined, undefined, { one: "/a", other: "/0" }])];
+      digest.update(await attempt("claim", { request: value, fields, nonce: "1", holder: "a" }));
+      digest.update(await attempt("complete", { result: value }));
+    }
+    digests.push(digest.digest("hex").slice(0, 12));
+  }
+  assert.deepEqual(digests, [
+    "2be8d0d47e5b", "eb88f32b1378", "50d1839c4ab6", "85b81cdb88b9", "15ac7506c0c7", "327e61c9c183", "252a0b5ffef0", "d436bf52cfd0",
+  ]);
 });

@@ -1,6 +1,7 @@
 /** The `traceparent` header: where it comes from, and which calls have it. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { OutgoingMessage } from "node:http";
 import { test } from "node:test";
 import { Client } from "hapax";
 import { Key, OPERATION, never } from "../test-support/node.js";
@@ -9,11 +10,11 @@ const [FIRST, SECOND] = ["1", "2"].map((digit) => `00-${digit.repeat(32)}-${digi
 
 /** Returns a function that gives the different headers of the requests since its last call. */
 function watch(context, onRequest = () => {}) {
-  const [fetch, parents] = [globalThis.fetch, []];
-  context.mock.method(globalThis, "fetch", (url, request) => {
-    parents.push(request.headers.traceparent);
-    onRequest(request);
-    return fetch(url, request);
+  const [{ end }, parents] = [OutgoingMessage.prototype, []];
+  context.mock.method(OutgoingMessage.prototype, "end", function (body) {
+    parents.push(this.getHeader("traceparent"));
+    onRequest({ body });
+    return end.call(this, body);
   });
   return () => [...new Set(parents.splice(0))];
 }

@@ -2,7 +2,7 @@
 import js from "@eslint/js";
 import globals from "globals";
 
-const OLDER = ["calls.cjs", "errors.cjs", "secure.cjs", "test/cases.test.js", "test/client.test.js"];
+const OLDER = ["calls.cjs", "errors.cjs", "test/cases.test.js", "test/client.test.js"];
 
 export default [
   { ignores: OLDER },

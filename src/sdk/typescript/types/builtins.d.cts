@@ -4,6 +4,7 @@ export const crypto: typeof import("node:crypto");
 export const diagnostics: typeof import("node:diagnostics_channel");
 export const events: typeof import("node:events");
 export const fs: typeof import("node:fs");
+export const http: typeof import("node:http");
 export const https: typeof import("node:https");
 export const modules: typeof import("node:module");
 export const os: typeof import("node:os");

@@ -23,6 +23,8 @@ export class Forms {
     get mustRead(): boolean;
     /** Adds the content of Blobs and Responses to their forms. @returns {Promise<void>} */
     read(): Promise<void>;
+    /** The text of one of these forms: tagged, if any has a tag. @param {Form} form @returns {string} */
+    text(form: Form): string;
     /**
      * The form of `given`, which its parent calls `name`; undefined where JSON leaves a member out.
      * @param {any} given @param {string} name @returns {Form | undefined}

@@ -3,8 +3,8 @@
  * @param {string} node @param {string | undefined} security @param {boolean} open
  */
 export function check(node: string, security: string | undefined, open: boolean): void;
-/** @param {string} directory */
-export function secure(directory: string): (url: string, body: string | undefined, signal: AbortSignal, given: Record<string, string>) => Promise<{
+/** Returns the function that sends a request. @param {string | undefined} directory */
+export function sender(directory: string | undefined): (url: string, body: string | undefined, signal: AbortSignal, headers: Record<string, string>) => Promise<{
     status: number;
     text: string;
     leader?: string;
