@@ -27,8 +27,11 @@ pub fn text(text: &str) -> Cow<'_, str> {
     let is_escaped = |&(at, c): &(usize, char)| {
         is_special(c) && !matches!(c, '\n' | '\t') && !text[at..].starts_with("\r\n")
     };
+    // An export passes through here, so plain ASCII is not decoded.
+    let unusual = text.bytes().enumerate().filter(|(_, byte)| !matches!(byte, b' '..=b'~'));
+    let unusual = unusual.filter_map(|(at, _)| Some((at, text.get(at..)?.chars().next()?)));
     let (mut shown, mut done) = (String::new(), 0);
-    for (at, c) in text.char_indices().filter(is_escaped) {
+    for (at, c) in unusual.filter(is_escaped) {
         shown.push_str(&text[done..at]);
         for unit in c.encode_utf16(&mut [0; 2]) {
             let _infallible = write!(shown, "\\u{unit:04x}");

@@ -5,6 +5,7 @@ pub(super) mod spreadsheet;
 use super::copies::Copies;
 use crate::args::named_tenant::NamedTenant;
 use crate::args::{Globals, ms, operation};
+use crate::blocking::blocking;
 use crate::exit::Exit;
 use crate::import::exported;
 use crate::render::Screen;
@@ -12,6 +13,8 @@ use crate::render::figures::counted;
 use crate::session::Session;
 use anyhow::{Context as _, bail};
 use clap::Args;
+use futures_util::future::OptionFuture;
+use hapax_core::portable::ExportPage;
 use hapax_core::regions::Prefix;
 use hapax_core::request::{ExportAsk, ListAsk};
 use hapax_core::{Address, Ask, LogTime, Operation, Portable, Reply, StateKind, limits};
@@ -91,19 +94,20 @@ impl ExportArgs {
             print(&exported::begin())?;
         }
         for shard in 0..session.shards() {
-            let mut list = self.range(globals, shard);
-            loop {
-                let answer = session.call(Ask::Export(ExportAsk { list: list.clone(), since })).await;
-                let page = match answer.map_err(|error| anyhow::anyhow!("shard {shard}: {error}"))?.reply {
-                    Reply::Exported(page) => page,
-                    other => bail!("shard {shard} answered with {}", other.name()),
-                };
-                print(&self.lines(&page.rows)?)?;
-                *records += page.rows.len() as u64;
-                list.after = page.next;
-                if list.after.is_none() {
-                    break;
-                }
+            let mut ask = ExportAsk { list: self.range(globals, shard), since };
+            let mut next = Some(page(&session, ask.clone()).await);
+            while let Some(ExportPage { rows, next: after }) = next.transpose()? {
+                // The node reads the next page while this one is written.
+                let (count, is_csv) = (rows.len() as u64, self.csv);
+                ask.list.after = after;
+                let reading = ask.list.after.is_some().then(|| page(&session, ask.clone()));
+                let written;
+                (written, next) = tokio::join!(
+                    blocking(move || print(&lines(&rows, is_csv)?)),
+                    OptionFuture::from(reading)
+                );
+                written?;
+                *records += count;
             }
         }
 
@@ -122,13 +126,22 @@ impl ExportArgs {
             of_all
         }
     }
+}
 
-    fn lines(&self, rows: &[(Address, Portable)]) -> anyhow::Result<String> {
-        if self.csv {
-            return spreadsheet::lines(rows);
-        }
-        Ok(rows.iter().map(|(address, record)| exported::line(address, record)).collect())
+async fn page(session: &Session, ask: ExportAsk) -> anyhow::Result<ExportPage> {
+    let shard = ask.list.shard;
+    let answer = Box::pin(session.call(Ask::Export(ask))).await;
+    match answer.map_err(|error| anyhow::anyhow!("shard {shard}: {error}"))?.reply {
+        Reply::Exported(page) => Ok(page),
+        other => bail!("shard {shard} answered with {}", other.name()),
     }
+}
+
+fn lines(rows: &[(Address, Portable)], is_csv: bool) -> anyhow::Result<String> {
+    if is_csv {
+        return spreadsheet::lines(rows);
+    }
+    Ok(rows.iter().map(|(address, record)| exported::line(address, record)).collect())
 }
 
 /// Writes to standard output. Unlike for other commands, a reader that has gone is an error.

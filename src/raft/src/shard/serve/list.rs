@@ -12,10 +12,12 @@ use hapax_core::{
     ViewLevel, Witness, limits,
 };
 use hapax_store::codec::meta::AppliedMeta;
-use hapax_store::records::StoreError;
+use hapax_store::records::{PageSize, StoreError};
 
-/// Maximum number of records scanned for one page: a selective filter continues with the next page.
-const SCANNED_RECORDS_MAX: usize = 4 * limits::LIST_ROWS as usize;
+/// What is scanned for one page. Records beyond a full page would be read again for the next one.
+const SCAN: PageSize = PageSize { rows: limits::LIST_ROWS as usize, bytes: 2 * PAGE_BYTES_MAX };
+/// The same with a filter. A selective one continues with the next page.
+const FILTERED_SCAN: PageSize = PageSize { rows: 4 * SCAN.rows, bytes: 4 * SCAN.bytes };
 
 /// Estimated limit of the rows in one page, bytes: with one more row of the largest size, a page must fit into a client's
 /// frame.
@@ -27,7 +29,7 @@ type Rows<T> = (Vec<T>, Option<Address>, Witness);
 /// Where the rows of a page come from.
 #[derive(Clone, Copy)]
 enum Source {
-    Records,
+    Records(PageSize),
     Doubts,
     /// The flows without a holder at a log time, or only those that are due.
     Flows(LogTime, bool),
@@ -57,7 +59,10 @@ pub fn page(shard: &ReplicaState, read: &RangeRead) -> Result<(Reply, Witness), 
 }
 
 fn listed(shard: &ReplicaState, ask: &ListAsk) -> Result<Rows<Row>, Refusal> {
-    let source = if ask.state == Some(StateKind::InDoubt) { Source::Doubts } else { Source::Records };
+    let source = match ask.state {
+        Some(StateKind::InDoubt) => Source::Doubts,
+        _ => records(ask, None),
+    };
     rows(shard, ask, source, |address, record, now| {
         let mut view = record.view(now, ViewLevel::Summary);
         hapax_core::seen_doubt::date_view(&mut view, || shard.gaps(address));
@@ -82,12 +87,17 @@ fn exported(shard: &ReplicaState, ask: &ExportAsk) -> Result<Rows<(Address, Port
     let since = ask.since.map(|since| LogTime(since.0.saturating_sub(lag.ms)));
 
     // Not by the index of doubts: a running claim is exported as one long before it is in doubt.
-    rows(shard, &ask.list, Source::Records, |address, record, now| {
+    rows(shard, &ask.list, records(&ask.list, since), |address, record, now| {
         let portable = record.settle(now)?.into_owned().by_wall_clock(lag).portable(now)?;
         let is_wanted = ask.list.state.is_none_or(|wanted| wanted == portable.state.kind())
             && since <= Some(portable.state.since());
         is_wanted.then(|| (portable_bytes(address, &portable), (address.clone(), portable)))
     })
+}
+
+fn records(ask: &ListAsk, since: Option<LogTime>) -> Source {
+    let is_filtered = ask.state.is_some() || ask.operation.is_some() || since.is_some();
+    Source::Records(if is_filtered { FILTERED_SCAN } else { SCAN })
 }
 
 /// Scans the range, or only what an index has of it. `row` gives the row of a record that is wanted, after its estimated size.
@@ -110,7 +120,7 @@ fn rows<T>(
         ask.operation.as_ref().is_none_or(|wanted| wanted.as_str() == address.operation())
     };
     let scanned = match source {
-        Source::Records => shard.records.scan_at(&prefixes, after, SCANNED_RECORDS_MAX),
+        Source::Records(size) => shard.records.scan_page(&prefixes, after, size),
         Source::Doubts => shard.records.scan_doubts_at(&prefixes, after, limit, has_operation),
         Source::Flows(now, only_due) => {
             shard.records.scan_flows_at((&prefixes, after), limit, (now, only_due), has_operation)

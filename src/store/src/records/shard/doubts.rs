@@ -24,7 +24,7 @@ enum Wanted {
 }
 
 impl ShardRecords {
-    /// Like [`ShardRecords::scan_at`], but only the records that are in doubt at the log time of that position, and whose
+    /// Like [`ShardRecords::scan_page`], but only the records that are in doubt at the log time of that position, and whose
     /// address `is_wanted`.
     ///
     /// # Errors

@@ -369,24 +369,12 @@ impl ShardRecords {
     /// # Errors
     /// [`StoreError::Damaged`] if a row is unreadable.
     pub fn scan(&self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Result<ScanPage, StoreError> {
-        self.scan_at(&[prefix.to_vec()], after, limit).map(|(page, _)| page)
+        self.scan_page(&[prefix.to_vec()], after, PageSize { rows: limit, bytes: usize::MAX })
+            .map(|(page, _)| page)
     }
 
     /// Like [`ShardRecords::scan`] for several prefixes, which ascend and do not overlap; with the one position at which
     /// the page is consistent for all of them.
-    ///
-    /// # Errors
-    /// As for [`ShardRecords::scan`].
-    pub fn scan_at(
-        &self,
-        prefixes: &[Vec<u8>],
-        after: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<(ScanPage, AppliedMeta), StoreError> {
-        self.page(Ranges::new(prefixes, after), PageSize { rows: limit, bytes: usize::MAX })
-    }
-
-    /// Like [`ShardRecords::scan_at`], with a bound on the bytes of a page too.
     ///
     /// # Errors
     /// As for [`ShardRecords::scan`].
