@@ -1,5 +1,6 @@
 //! The two passes of an import: one checks the whole file, and one writes.
 
+mod live_calls;
 mod memory;
 mod notes;
 mod pace;

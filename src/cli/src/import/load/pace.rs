@@ -1,8 +1,10 @@
 //! How many rows may be under way, and when the next one may start.
 //!
 //! Contract: pure. Without a rate, the window grows while answers come quickly and shrinks when they queue, because
-//! live calls wait in the same queues.
+//! live calls wait in the same queues. On an idle cluster it only grows.
 
+use super::live_calls::LiveCalls;
+use hapax_core::Witness;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -30,6 +32,7 @@ pub(super) struct Window {
     best: Duration,
     answers: u32,
     total: Duration,
+    live_calls: LiveCalls,
 }
 
 impl Pace {
@@ -41,6 +44,7 @@ impl Pace {
                 best: Duration::MAX,
                 answers: 0,
                 total: Duration::ZERO,
+                live_calls: LiveCalls::new(now),
             }),
         }
     }
@@ -66,15 +70,18 @@ impl Pace {
         }
     }
 
-    pub(super) fn answered(&mut self, latency: Duration) {
+    pub(super) fn answered(&mut self, latency: Duration, witness: Option<Witness>, now: Instant) {
         let Self::Yielding(window) = self else { return };
+        if let Some(witness) = witness {
+            window.live_calls.answered(witness, now);
+        }
         (window.answers, window.total) = (window.answers + 1, window.total + latency);
         if window.answers < window.rows {
             return;
         }
         let mean = std::mem::take(&mut window.total) / std::mem::take(&mut window.answers);
         window.best = window.best.min(mean);
-        if mean <= window.best + QUEUEING_MAX.max(window.best / 2) {
+        if window.live_calls.is_idle(now) || mean <= window.best + QUEUEING_MAX.max(window.best / 2) {
             window.rows = (window.rows + window.rows / 4).min(WINDOW_MAX);
         } else if window.rows > WINDOW_MIN {
             window.rows = (window.rows * 2 / 3).max(WINDOW_MIN);
@@ -88,12 +95,15 @@ impl Pace {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use hapax_core::{Basis, LogTime};
 
     /// The window after this many rounds with a cluster that takes `ms`, and `us` more for each row under way.
     fn window_after(pace: &mut Pace, rounds: usize, ms: u64, us: u64) -> usize {
         for _ in 0..rounds {
             let rows = pace.window();
-            (0..rows).for_each(|_| pace.answered(Duration::from_micros(ms * 1000 + us * rows as u64)));
+            (0..rows).for_each(|_| {
+                pace.answered(Duration::from_micros(ms * 1000 + us * rows as u64), None, Instant::now())
+            });
         }
         pace.window()
     }
@@ -105,6 +115,33 @@ mod tests {
         assert!((25..=50).contains(&window_after(&mut pace, 30, 2, 40)));
         assert_eq!(window_after(&mut pace, 5, 500, 0), 16);
         assert_eq!(window_after(&mut pace, 30, 2, 0), 2048);
+    }
+
+    #[test]
+    fn only_a_cluster_that_shows_no_live_call_gets_a_queue() {
+        let (mut now, mut index) = (Instant::now(), 0);
+        let mut pace = Pace::new(None, now);
+        // Each round takes a tenth of a second. Its two entries have so many live calls before the rows, and their answers mix.
+        let mut window_after = |rounds: usize, basis: Basis, live: u32| {
+            for _ in 0..rounds {
+                let rows = u32::try_from(pace.window()).unwrap();
+                (now, index) = (now + Duration::from_millis(100), index + 2);
+                for row in 0..rows {
+                    let (index, position) = (index + u64::from(row % 2), live + row / 2);
+                    let witness = Witness { shard: 0, index, position, time: LogTime::ZERO, basis };
+                    pace.answered(Duration::from_micros(2000 + 40 * u64::from(rows)), Some(witness), now);
+                }
+            }
+            pace.window()
+        };
+        assert!(window_after(9, Basis::Applied, 0) < 100);
+        assert_eq!(window_after(25, Basis::Applied, 0), 2048);
+        assert!(window_after(25, Basis::Read, 0) < 100);
+        assert_eq!(window_after(25, Basis::Applied, 0), 2048);
+
+        window_after(1, Basis::Applied, 1);
+        assert!(window_after(90, Basis::Applied, 0) < 100);
+        assert_eq!(window_after(40, Basis::Applied, 0), 2048);
     }
 
     #[test]

@@ -192,7 +192,8 @@ impl<'a> Sender<'a> {
         let ask = Ask::Import(ImportAsk { address: address.clone(), record, remember_ms, dry_run });
         let begun = Instant::now();
         let answer = self.client.call(Request { not_after: None, ask }).await;
-        self.pace.borrow_mut().answered(begun.elapsed());
+        let (witness, now) = (answer.as_ref().ok().and_then(|it| it.witness), Instant::now());
+        self.pace.borrow_mut().answered(now - begun, witness, now);
         match answer.map(|answer| answer.reply) {
             Ok(Reply::TooOld) if may_end => Counted::Skipped,
             Ok(Reply::TooOld) => {
