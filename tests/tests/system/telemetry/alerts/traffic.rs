@@ -97,17 +97,21 @@ impl Load {
         })
     }
 
-    /// What a migration adds: a middleware's duplicates for the tenant `trial`, and late revisions of `acme`.
+    /// What a migration adds: duplicates of a middleware and of a charge for the tenant `trial`, and late revisions of `acme`.
     pub(super) fn adoption(cluster: &TestCluster) -> Self {
         let api = cluster.api_addr(0);
         Self::start(move |key| {
             let entity = Charge { api: api.clone(), tenant: "acme", key: format!("entity-{key}") };
             let http = json!({"method": "POST", "host": "shop", "target": "/charges", "body": ""});
+            let observed = Charge { api: api.clone(), tenant: "trial", key: format!("observed-{key}") };
             let request = Charge { api: api.clone(), tenant: "trial", key }.addressed(json!({"http": http}));
             async move {
                 for _ in 0..2 {
                     http::post(&entity.api, "/v1/http/claim", &request.to_string(), CALL_TIMEOUT).await?;
                 }
+                let token = observed.claim("granted").await?;
+                observed.call("complete", json!({"token": token, "result": "paid"}), "completed").await?;
+                observed.claim("granted").await?;
                 let claim = |revision: u64| json!({"request": {}, "revision": revision});
                 let token = entity.call("claim", claim(7), "granted").await?["token"].take();
                 entity.call("complete", json!({"token": token, "result": "done"}), "completed").await?;
