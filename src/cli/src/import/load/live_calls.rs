@@ -9,8 +9,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// A cluster counts as idle after it has shown no live call for this long from the start, and after one.
-const FIRST_WATCH: Duration = Duration::from_secs(1);
-const WATCH: Duration = Duration::from_secs(10);
+const FIRST_QUIET_MIN: Duration = Duration::from_secs(1);
+const QUIET_MIN: Duration = Duration::from_secs(10);
 /// The answers of an entry arrive in any order, but within this time.
 const ANSWERS_SPREAD_MAX: Duration = Duration::from_millis(500);
 /// Answers that needed no write show nothing, so a cluster counts as idle only this long after a write.
@@ -35,7 +35,7 @@ struct Entry {
 
 impl LiveCalls {
     pub(super) fn new(now: Instant) -> Self {
-        Self { entries: BTreeMap::new(), idle_from: now + FIRST_WATCH, idle_until: now }
+        Self { entries: BTreeMap::new(), idle_from: now + FIRST_QUIET_MIN, idle_until: now }
     }
 
     pub(super) fn answered(&mut self, witness: Witness, now: Instant) {
@@ -53,7 +53,7 @@ impl LiveCalls {
     pub(super) fn is_idle(&mut self, now: Instant) -> bool {
         let whole = self.entries.extract_if(.., |_, it| it.first_answer + ANSWERS_SPREAD_MAX <= now);
         if whole.filter(|(_, it)| it.own < it.all).count() > 0 {
-            self.idle_from = now + WATCH;
+            self.idle_from = now + QUIET_MIN;
         }
         (self.idle_from..self.idle_until).contains(&now)
     }
