@@ -43,7 +43,9 @@ impl<'a> Shop<'a> {
 
     async fn call(&self, verb: &str, key: usize, mut body: Value) -> Result<Value> {
         body["tenant"] = json!(self.tenant);
-        body["operation"] = json!("pay");
+        if body["operation"].is_null() {
+            body["operation"] = json!("pay");
+        }
         body["key"] = json!(format!("order-{key}"));
         if verb == "claim" && body["nonce"].is_null() {
             body["nonce"] = json!(nonce(0));
@@ -228,8 +230,9 @@ async fn a_few_invalid_calls_are_no_alarm_at_a_node_that_forwards_the_others() -
         try_join_all((0..3).map(|node| good.call("claim", node, invalid.clone()))).await?;
     }
 
-    // Once each node has judged these, it has judged the others too.
-    try_join_all((0..36).map(|key| typo.call("claim", key, invalid.clone()))).await?;
+    // Once each node has judged these, it has judged the others too. Under the same operation, the two would be a trouble of `*`.
+    let marker = json!({"operation": "refund", "value": "25,00 EUR"});
+    try_join_all((0..36).map(|key| typo.call("claim", key, marker.clone()))).await?;
     let alarms = until("an alarm of each node", WITHIN, async || {
         let mut alarms = state(&cluster, 0).await.map_err(|error| error.to_string())?.alarms;
         alarms.retain(|it| it.summary.contains("invalid"));
