@@ -16,7 +16,7 @@ from typing import Any, Final, NoReturn
 from . import _transactions
 from ._doubt import is_due, of_answer
 from ._first_sent import first_sent_members, queued_at_members
-from ._forms import BYTES, loaded
+from ._forms import loaded
 from ._hints import result_hint
 from ._joined import REMEDY, is_of_one_step
 from ._lazy import Finish, Layer, restore
@@ -30,6 +30,7 @@ from ._run import Executed, Run, T, unpack
 from ._scope import note_claim
 from ._tags import unpack_tag
 from ._text import message
+from ._traits import BYTES
 from ._transactions.writes import Writes
 from .errors import Answer, HapaxError, InDoubt, InFlight, Mismatch, NothingHappened, Reject, Rejected, Spent, TryAgain, Unrecorded
 

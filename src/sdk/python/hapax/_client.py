@@ -27,19 +27,20 @@ from ._first_sent import first_sent_members
 from ._flows.attempts import attempt_of
 from ._flows.databases import database_of, waiter
 from ._flows.prune import prune
-from ._forms import BYTES, body_json
+from ._forms import body_json
 from ._http.rules import Rules, check_rules
 from ._lazy import Finish, Layer, finish, needs_loop
 from ._marking import Claimant, Marks, Sends
 from ._options import Exceptions, Hook, check_work, recovery_of, take_options
 from ._recover import Reconciled, Resolver
-from ._request import Request, request_of
+from ._request import request_of
 from ._revisions import revision_members
 from ._run import Executed, Run, T, with_base64
 from ._scope import note_claim
 from ._security import check
 from ._text import holder_name, message
 from ._trace import Source, choose, of_opentelemetry
+from ._traits import BYTES
 from ._turn import take_seat
 from .errors import Answer, HapaxError, InDoubt, InFlight, LostLease, Mismatch, RevisionConflict, Spent, Superseded, Unavailable
 
@@ -187,7 +188,7 @@ class Client:
         if verb == "release" and body.get("reason") is not None:
             body["reason"] = message(body["reason"])
         if "request" in body:
-            body["request"] = (given if isinstance(given := body["request"], Request) else request_of(given)).form
+            body["request"] = request_of(body["request"]).form
         if isinstance(body.get("request"), BYTES):
             body["fingerprint"] = hashlib.sha256(body.pop("request")).hexdigest()
         with_base64(body)

@@ -1,14 +1,14 @@
 """A client's connections, and one request on one of them. Threads share them, and a fork opens its own."""
 
 import contextlib
-import http.client
 import json
 import os
+import socket
 from typing import Any, Final, NamedTuple
 from urllib.parse import SplitResult
 
 from ._clock import now
-from ._diagnosis import TLS_ALERT
+from ._messages import Connection
 from ._ranks import RANK_HEADER, Ranks
 from ._security import context, headers
 from .errors import Answer
@@ -36,20 +36,13 @@ class NotConnected(OSError):
         self.reason = reason
 
 
-class _Response(http.client.HTTPResponse):
-    def begin(self) -> None:
-        # An alert has no line end. Reading on for one would lose the alert to the reset that may follow it.
-        _raise_if_alert(self.fp.peek(len(TLS_ALERT)))
-        super().begin()
-
-
 class Connections:
     """The connections that are made with one security directory."""
 
     def __init__(self, security: str | None) -> None:
         self._security = security
         self._ranks = Ranks()
-        self._idle: dict[tuple[int, SplitResult], list[tuple[float, http.client.HTTPConnection]]] = {}
+        self._idle: dict[tuple[int, SplitResult], list[tuple[float, Connection]]] = {}
 
     def close(self) -> None:
         """Closes those that are not in use."""
@@ -63,58 +56,39 @@ class Connections:
         until, idle = now() + within, self._idle.setdefault((os.getpid(), node), [])
         connection = _take(idle) or self._connect(node, min(within, _CONNECT_TIMEOUT_S))
         try:
-            connection.sock.settimeout(max(until - now(), 0.001))
             trace = {"traceparent": traceparent} if traceparent else {}
             fields = {"Content-Type": "application/json", **trace, **self._ranks.headers(), **headers(self._security)}
-            _send(connection, node.path + path, body, fields)
-            response = connection.getresponse()
-            self._ranks.note(response.headers.get(RANK_HEADER))
-            data = response.read()
+            status, fields, data, is_last = connection.ask(node.path + path, fields, body, until - now())
         except BaseException:
             connection.close()
             _close_all(idle)  # The node may have closed them all, as when it restarts.
             raise
-        if response.status in (404, 503, 504):  # Behind a load balancer, only a new connection can reach another node.
+        self._ranks.note(fields.get(RANK_HEADER.lower()))
+        if status in (404, 503, 504):  # Behind a load balancer, only a new connection can reach another node.
             connection.close()
             _close_all(idle)
-        elif connection.sock is not None and len(idle) < _IDLE_MAX:
+        elif not is_last and len(idle) < _IDLE_MAX:
             idle.append((now(), connection))
         else:
             connection.close()
-        return Reply(response.status, json.loads(data) if data.startswith(b"{") else {}, response.getheader("Hapax-Leader"))
+        return Reply(status, json.loads(data) if data.startswith(b"{") else {}, fields.get("hapax-leader"))
 
-    def _connect(self, node: SplitResult, within: float) -> http.client.HTTPConnection:
-        host = node.hostname or ""
-        connection = http.client.HTTPConnection(host, node.port, within)
+    def _connect(self, node: SplitResult, within: float) -> Connection:
+        is_secure, host = node.scheme == "https", node.netloc.rpartition("@")[2].encode("idna").decode()
         try:
-            if node.scheme == "https":
-                connection = http.client.HTTPSConnection(host, node.port, timeout=within, context=context(self._security))
-            connection.response_class = _Response
-            connection.connect()
-        except BaseException as error:
-            connection.close()
-            if isinstance(error, OSError):
-                raise NotConnected(error) from error
-            raise
-        return connection
+            tls = context(self._security) if is_secure else None
+            port = node.port or (443 if is_secure else 80)
+            with contextlib.ExitStack() as failed:
+                opened = failed.enter_context(socket.create_connection((node.hostname, port), within))
+                opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                connection = Connection(tls.wrap_socket(opened, server_hostname=node.hostname) if tls else opened, host)
+                failed.pop_all()
+                return connection
+        except OSError as error:
+            raise NotConnected(error) from error
 
 
-def _send(connection: http.client.HTTPConnection, target: str, body: bytes, fields: dict[str, str]) -> None:
-    try:
-        connection.request("POST" if body else "GET", target, body, fields)
-    except ConnectionError:
-        # A TLS port may have answered the head, and closed before the body.
-        with contextlib.suppress(OSError):
-            _raise_if_alert(connection.sock.recv(len(TLS_ALERT)))
-        raise
-
-
-def _raise_if_alert(received: bytes) -> None:
-    if received.startswith(TLS_ALERT.encode()):
-        raise http.client.BadStatusLine(TLS_ALERT)
-
-
-def _take(idle: list[tuple[float, http.client.HTTPConnection]]) -> http.client.HTTPConnection | None:
+def _take(idle: list[tuple[float, Connection]]) -> Connection | None:
     try:
         used, connection = idle.pop()
     except IndexError:

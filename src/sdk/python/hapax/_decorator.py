@@ -116,8 +116,9 @@ class Decorated:
         return Call((self._operation, self._key(*args, **kwargs), self._request_of(args, kwargs)), work, options)
 
     def _request_of(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        choose = self._request
-        return chosen_request(choose, args, kwargs) if choose else all_arguments(self._outer_signature, args, kwargs)
+        if self._request:
+            return chosen_request(self._request, args, kwargs)
+        return all_arguments(self._outer_signature, args, kwargs, self._options.get("fields"))
 
     def _around(self) -> contextlib.AbstractContextManager[None]:
         return contextlib.nullcontext()

@@ -14,23 +14,20 @@ import math
 import pathlib
 import types
 import uuid
-from collections import ChainMap, UserDict, UserList, deque
-from collections.abc import Collection, KeysView, ValuesView
+from collections.abc import Collection
 from decimal import Decimal
 from fractions import Fraction
 from typing import Any, Final
 
-BYTES: Final = (bytes, bytearray, memoryview)
-# Named types only: another mapping may hide content from `items()`, as those with several values for a key do.
-MAPPINGS: Final = (dict, frozendict, types.MappingProxyType, UserDict, ChainMap)
-SEQUENCES: Final = (list, tuple, deque, UserList, KeysView, ValuesView)
-SETS: Final = (set, frozenset)
+from ._traits import traits_of
+
 #: A value of exactly one of these types is its own form, and has no parts. Each walk passes over it without a call.
 LEAVES: Final = frozenset({str, int, bool, type(None)})
-_CLASSES_MAX: Final = 1024
+#: Nor has one of these any parts. JSON has it as text.
+TEXTS: Final = frozenset({Decimal, uuid.UUID, datetime.datetime, datetime.date, datetime.time, datetime.timedelta})
 _ENCODER: Final = json.JSONEncoder(ensure_ascii=False, check_circular=False, allow_nan=False, separators=(",", ":"))
 _WRITTEN_BY_STR: Final = (
-    Decimal, Fraction, uuid.UUID, pathlib.PurePath,
+    Decimal, uuid.UUID, pathlib.PurePath, Fraction,
     ipaddress.IPv4Address, ipaddress.IPv6Address, ipaddress.IPv4Network, ipaddress.IPv6Network,
 )
 
@@ -78,39 +75,6 @@ def sort_key(form: Any) -> str:
     return json.dumps(form, sort_keys=True)
 
 
-def is_scalar(value: object) -> bool:
-    """Whether `json` writes the value as null, a boolean, a number or a string."""
-    return value is None or isinstance(value, (str, int, float))
-
-
-def is_pydantic(value: object, *names: str) -> bool:
-    """Whether the value is an instance of one of these classes of pydantic, which need not be installed."""
-    kind: type = type(value)
-    return not _bases_from(kind, "pydantic").isdisjoint(names)
-
-
-def is_of_stripe(value: object) -> bool:
-    """Whether it is an object of Stripe's client. Before version 15 of that, each is a dict."""
-    kind: type = type(value)
-    return "StripeObject" in _bases_from(kind, "stripe.")
-
-
-@functools.lru_cache(maxsize=_CLASSES_MAX)
-def _bases_from(kind: type, package: str) -> frozenset[str]:
-    return frozenset(base.__name__ for base in kind.__mro__ if base.__module__.startswith(package))
-
-
-@functools.lru_cache(maxsize=_CLASSES_MAX)
-def fields_of(kind: Any) -> tuple[dataclasses.Field[Any], ...]:
-    """Those of a dataclass."""
-    return dataclasses.fields(kind)
-
-
-@functools.lru_cache(maxsize=_CLASSES_MAX)
-def _slots(kind: type) -> list[str]:
-    return [name for base in kind.__mro__ for name, it in vars(base).items() if isinstance(it, types.MemberDescriptorType)]
-
-
 def own_dict(value: Any) -> dict[Any, Any] | None:
     """What `to_dict()` returns, as the results of providers' clients have it; None for other values."""
     members = value.to_dict() if callable(getattr(type(value), "to_dict", None)) else None
@@ -121,15 +85,16 @@ def scalar_form(value: Any) -> Any:
     """The form of a value without parts."""
     if isinstance(value, float) and not math.isfinite(value):
         raise BadValueError(f"{float(value)} has no JSON form")
-    if is_scalar(value):
+    traits = traits_of(value)
+    if traits.is_scalar:
         return value
-    if isinstance(value, BYTES):
+    if traits.is_bytes:
         return base64.b64encode(bytes(value)).decode()
     if isinstance(value, (datetime.date, datetime.time)):
         return value.isoformat()
     if type(value) is datetime.timedelta:  # A subclass may be finer than microseconds.
         return _duration(value)
-    if isinstance(value, _WRITTEN_BY_STR) or is_pydantic(value, "Url", "MultiHostUrl", "_BaseUrl", "_BaseMultiHostUrl"):
+    if isinstance(value, _WRITTEN_BY_STR) or traits.is_url:
         return str(value)
     raise BadValueError(f"a value of type {type(value).__name__} has no JSON form")
 
@@ -145,7 +110,7 @@ def member_name(key: object) -> str | None:
     """The name that a dict's key has in a JSON object; None if it cannot be a name."""
     if isinstance(key, str):
         return str.__str__(key)
-    if is_scalar(key):
+    if traits_of(key).is_scalar:
         return json.dumps(scalar_form(key))
     if isinstance(key, enum.Enum):
         return member_name(key.value)
@@ -161,24 +126,32 @@ def own_attributes(value: object, *, with_private: bool, known: Collection[str] 
     stored = [name for name in getattr(value, "__dict__", ())
               if name not in known and not hasattr(getattr(kind, name, None), "__get__")]
     hidden = "__" if with_private else "_"
-    return {name: getattr(value, name, None) for name in _slots(kind) + stored if not name.startswith(hidden)}
+    return {name: getattr(value, name, None) for name in traits_of(value).slots + stored if not name.startswith(hidden)}
 
 
 def record_fields(value: Any, *, with_private: bool = False) -> dict[str, Any] | None:
     """All fields of a dataclass, a pydantic model or a namespace, also undeclared ones; None for other values."""
-    if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        declared = {field.name: getattr(value, field.name) for field in fields_of(type(value))}
-        return declared | own_attributes(value, with_private=with_private, known=declared)
-    if is_pydantic(value, "BaseModel"):
+    traits = traits_of(value)
+    if traits.fields is not None:
+        declared = {name: getattr(value, name) for name in traits.fields}
+        if traits.slots or not declared.keys() >= getattr(value, "__dict__", declared).keys():
+            declared |= own_attributes(value, with_private=with_private, known=declared)
+        return declared
+    if traits.is_model:
         if not hasattr(value, "model_dump"):  # Version 1.
             return dict(vars(value))
-        return {name: getattr(value, name) for name in type(value).model_fields} | dict(value.model_extra or {})
+        return {name: getattr(value, name) for name in declared_names(value)} | dict(value.model_extra or {})
     return dict(vars(value)) if type(value) is types.SimpleNamespace else None
 
 
 def declared_names(value: Any) -> Collection[str]:
     """The fields that every instance of a dataclass or a pydantic model has."""
-    kind = type(value)
+    kind: type = type(value)
+    return _declared(kind)
+
+
+@functools.lru_cache(maxsize=1024)
+def _declared(kind: type) -> Collection[str]:
     return getattr(kind, "__dataclass_fields__", None) or getattr(kind, "model_fields", None) or getattr(kind, "__fields__", ())
 
 
@@ -200,9 +173,10 @@ def body_json(members: dict[str, Any]) -> bytes:
 def result_form(value: Any) -> Any:
     """The value as JSON types."""
     # Loops, not comprehensions: with one frame for each level, this goes as deep as `json` does.
-    if is_scalar(value):
+    traits = traits_of(value)
+    if traits.is_scalar or type(value) in TEXTS:
         return scalar_form(value)
-    if isinstance(value, MAPPINGS):
+    if traits.is_mapping:
         members = {}
         for key, item in value.items():
             name = key if type(key) is str else member_name(key)
@@ -210,16 +184,16 @@ def result_form(value: Any) -> Any:
                 raise BadValueError(f"a key of type {type(key).__name__} has no name of its own in JSON")
             members[name] = item if type(item) in LEAVES else result_form(item)
         return members
-    if isinstance(value, (*SEQUENCES, *SETS)):
+    if traits.is_sequence or traits.is_set:
         items = []
         for item in value:
             items.append(item if type(item) in LEAVES else result_form(item))  # noqa: PERF401
-        return sorted(items, key=sort_key) if isinstance(value, SETS) else items
-    if isinstance(value, enum.Enum):
+        return sorted(items, key=sort_key) if traits.is_set else items
+    if traits.is_enum:
         return result_form(value.value)
     if type(value) is Written:
         return loaded(value)
-    if is_pydantic(value, "BaseModel"):  # As the model writes itself: it can read that, and its excluded fields stay out.
+    if traits.is_model:  # As the model writes itself: it can read that, and its excluded fields stay out.
         return result_form(dumped(value))
     fields = record_fields(value)
     fields = own_dict(value) if fields is None else fields

@@ -46,7 +46,7 @@ def signature_of(function: Callable[..., Any], *, follow_wrapped: bool = True) -
 
 def field_hints(kind: type, arguments: tuple[Any, ...] = ()) -> dict[str, Any]:
     """The annotations of a class and its bases. `arguments` stand for its type variables."""
-    bound = dict(zip(getattr(kind, "__parameters__", ()), arguments, strict=False))
+    bound = dict(zip(getattr(kind, "__parameters__", ()), arguments, strict=False)) if arguments else {}
     return {name: _substituted(hint, bound) for name, hint in _declared_hints(kind).items()} if bound else _declared_hints(kind)
 
 
@@ -65,7 +65,7 @@ def options_of(hint: Any) -> Iterator[Any]:
 
 def class_of(hint: Any) -> type:
     """The class that a hint names; `object` if it names none."""
-    kind = typing.get_origin(hint) or hint
+    kind = hint if type(hint) is type or hint is Any else typing.get_origin(hint) or hint
     return kind if isinstance(kind, type) and kind is not typing.cast(object, Any) else object
 
 

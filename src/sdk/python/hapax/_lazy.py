@@ -11,10 +11,12 @@ import inspect
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Sequence
 from typing import Any, Final
 
-from ._forms import LEAVES, MAPPINGS, SEQUENCES, SETS, is_scalar, record_fields
+from ._forms import LEAVES, TEXTS, record_fields
 from ._scope import own_task
+from ._traits import Traits, traits_of
 
 _LOOP_CHECK_INTERVAL_S: Final = 5.0
+_WITHOUT_PARTS: Final = LEAVES | TEXTS
 
 
 class Layer(enum.Enum):
@@ -32,7 +34,7 @@ Finish = Callable[[Any], tuple[Any, list[Layer]]]
 
 def layer_of(value: object) -> Layer | None:
     """What kind of lazy value this is, if any."""
-    if is_scalar(value) or isinstance(value, (dict, list, tuple)):  # Data, whatever methods a subclass adds.
+    if value is None or isinstance(value, (dict, list, tuple, str, int, float)):  # Data, whatever methods a subclass adds.
         return None
     if inspect.isawaitable(value):
         return Layer.AWAITABLE
@@ -135,14 +137,15 @@ def check_finished(result: object) -> None:
     stack, seen, unfinished = [result], {}, []
     while stack:
         value = stack.pop()
-        if is_scalar(value) or id(value) in seen:
+        traits = traits_of(value)
+        if traits.is_scalar or id(value) in seen:
             continue
         seen[id(value)] = value  # Keeps the id in use.
-        if _is_unfinished(value):
+        if traits.may_be_lazy and _is_unfinished(value):
             unfinished.append(value)
             continue
         try:
-            stack += [part for part in _parts(value) if type(part) not in LEAVES]
+            stack += [part for part in _parts(value, traits) if type(part) not in _WITHOUT_PARTS]
         except Exception:  # Such a value has no JSON form either, and is reported as that.
             continue
     for value in unfinished:
@@ -151,10 +154,10 @@ def check_finished(result: object) -> None:
         raise TypeError(f"the result holds a {type(unfinished[0]).__name__} that has not run: finish it within the work")
 
 
-def _parts(value: Any) -> list[Any]:
-    if isinstance(value, (*SEQUENCES, *SETS)):
+def _parts(value: Any, traits: Traits) -> list[Any]:
+    if traits.is_sequence or traits.is_set:
         return list(value)
-    return list((value if isinstance(value, MAPPINGS) else record_fields(value) or {}).values())
+    return list((value if traits.is_mapping else record_fields(value) or {}).values())
 
 
 def _is_unfinished(value: object) -> bool:

@@ -17,6 +17,9 @@ from ._hints import signature_of
 
 _log = logging.getLogger("hapax")
 _RETENTION_MS_MAX: Final = 2**64 - 1
+_ACCEPTED_MAX: Final = 4096
+#: The calls that `accepts` has found to fit. Most work is a new closure over the same code.
+_accepted: set[tuple[object, ...]] = set()
 
 _UNITS_MS: Final = {"ms": 1, "s": 1000, "m": 60_000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
 
@@ -152,10 +155,15 @@ def accepts(function: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[st
     """False if calling the function with these arguments is certain to fail before its body begins."""
     if not inspect.isfunction(function) or hasattr(function, "__signature__"):  # Other signatures may be untrue.
         return True
-    try:
-        signature_of(function, follow_wrapped=False).bind(*args, **kwargs)
-    except TypeError:
-        return False
+    shape = (function.__code__, len(function.__defaults__ or ()), tuple(function.__kwdefaults__ or ()), len(args), *kwargs)
+    if shape not in _accepted:
+        try:
+            signature_of(function, follow_wrapped=False).bind(*args, **kwargs)
+        except TypeError:
+            return False
+        if len(_accepted) >= _ACCEPTED_MAX:
+            _accepted.clear()
+        _accepted.add(shape)
     return True
 
 

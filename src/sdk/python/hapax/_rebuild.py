@@ -5,6 +5,7 @@ Stored data never names a class to import. A result without tags, as from an ope
 import contextlib
 import dataclasses
 import enum
+import functools
 import importlib
 import json
 import types
@@ -15,11 +16,13 @@ from collections.abc import Iterator
 from decimal import Decimal
 from typing import Any, Final
 
-from ._forms import LEAVES, fields_of, result_form
+from ._forms import LEAVES, result_form
 from ._hints import class_of, field_hints, options_of
 from ._tags import AS_JSON, JSON_KEY, MAPPING_TYPES, OF_STRIPE, SCALARS, SEQUENCE_TYPES, Tag
 
 _BUILT_IN: Final[dict[str, Any]] = {kind.__name__: kind for kind in (*SCALARS, *SEQUENCE_TYPES, *MAPPING_TYPES)}
+_for_each_class: Final = functools.lru_cache(maxsize=1024)
+_fields_of: Final = _for_each_class(dataclasses.fields)
 
 
 def rebuild(form: Any, tag: Tag, hint: Any) -> Any:
@@ -38,7 +41,7 @@ def rebuild(form: Any, tag: Tag, hint: Any) -> Any:
         version = {"api_mode": "V2"} if str(form.get("object")).startswith("v2.") else {}
         return importlib.import_module("stripe").convert_to_stripe_object(form, **version)
     if name == "class":
-        found = next((it for option in options_of(hint) for it in _with_subclasses(option) if _is_named(it, tag[1])), None)
+        found = _named(hint, tag[1])
         return rebuild(form, tag[2], hint) if found is None else _instance(form, tag[2], found)
     kind = _BUILT_IN[name]
     if kind in SCALARS:
@@ -46,8 +49,9 @@ def rebuild(form: Any, tag: Tag, hint: Any) -> Any:
         return value.astimezone(zoneinfo.ZoneInfo(tag[1])) if tag[1:] else value
 
     is_mapping = kind in MAPPING_TYPES
-    fitting = next((it for it in options_of(hint) if _is_container(class_of(it), is_mapping)), Any)
-    if is_mapping and fitting is Any and (records := [it for it in options_of(hint) if _is_record(class_of(it))]):
+    options = [] if hint is Any else list(options_of(hint))
+    fitting = next((it for it in options if _is_container(class_of(it), is_mapping)), Any)
+    if is_mapping and fitting is Any and (records := [it for it in options if _is_record(class_of(it))]):
         return _one_record(form, tag, records)
     if not is_mapping:
         return kind(_items(form, tag[1], fitting))
@@ -118,12 +122,21 @@ def _instance(form: Any, tag: Tag, hint: Any) -> Any:
     if not dataclasses.is_dataclass(kind):
         return (kind.model_validate if hasattr(kind, "model_validate") else kind.parse_obj)(rebuild(form, tag, Any))
 
-    hints, tags = field_hints(class_of(hint), typing.get_args(hint)), tag[1] if tag else {}
-    return _dataclass(kind, {name: rebuild(item, tags.get(name), hints.get(name, Any)) for name, item in form.items()})
+    hints = field_hints(class_of(hint), () if hint is kind else typing.get_args(hint))
+    return _dataclass(kind, _rebuilt_members(form, tag[1] if tag else {}, hints, Any))
+
+
+def _rebuilt_members(form: dict[str, Any], tags: dict[str, Tag], hints: dict[str, Any], other_hint: Any) -> dict[str, Any]:
+    members = {**form}
+    for name, item in form.items():
+        hint = hints.get(name, other_hint)
+        if name in tags or not (hint is Any or (type(item) is hint and hint in LEAVES)):
+            members[name] = rebuild(item, tags.get(name), hint)
+    return members
 
 
 def _dataclass(kind: Any, members: dict[str, Any]) -> Any:
-    fields = fields_of(kind)
+    fields = _fields_of(kind)
     for field in fields:
         if field.name not in members and field.default is field.default_factory is dataclasses.MISSING:
             raise LookupError(f"it lacks `{field.name}` of {kind.__name__}")
@@ -151,8 +164,17 @@ def _members(form: dict[str, Any], tag: Tag, hint: Any) -> dict[Any, Any]:
     hints = field_hints(class_of(hint), typing.get_args(hint)) if is_typed else {}
     key_hint, item_hint = (Any, Any) if is_typed else (*typing.get_args(hint), Any, Any)[:2]
     plain_key = [JSON_KEY] if key_hint in (int, float) else None
-    return {rebuild(name, key_tags.get(name, plain_key), key_hint): rebuild(item, tags.get(name), hints.get(name, item_hint))
-            for name, item in form.items()}
+    members = _rebuilt_members(form, tags, hints, item_hint)
+    if not key_tags and key_hint in (Any, str):
+        return members
+    return {rebuild(name, key_tags.get(name, plain_key), key_hint): item for name, item in members.items()}
+
+
+def _named(hint: Any, name: str) -> Any:
+    """The class of this name among those that the hint allows, or None."""
+    if type(hint) is type and _is_named(hint, name):
+        return hint
+    return next((it for option in options_of(hint) for it in _with_subclasses(option) if _is_named(it, name)), None)
 
 
 def _with_subclasses(option: Any) -> Iterator[Any]:
@@ -164,13 +186,15 @@ def _with_subclasses(option: Any) -> Iterator[Any]:
 
 
 def _is_named(option: Any, name: str) -> bool:
-    return class_of(option).__name__ == name and _is_class(class_of(option))
+    return (kind := class_of(option)).__name__ == name and _is_class(kind)
 
 
+@_for_each_class
 def _is_class(kind: type) -> bool:
     return _is_record(kind) or issubclass(kind, enum.Enum) or (issubclass(kind, tuple) and hasattr(kind, "_fields"))
 
 
+@_for_each_class
 def _is_record(kind: type) -> bool:
     is_model = any(base.__name__ == "BaseModel" and base.__module__.startswith("pydantic") for base in kind.__mro__)
     return is_model or dataclasses.is_dataclass(kind)
@@ -180,6 +204,7 @@ def _is_rebuilt(kind: type) -> bool:
     return _is_class(kind) or kind in SCALARS or kind in SEQUENCE_TYPES
 
 
+@_for_each_class
 def _is_container(kind: type, is_mapping: bool) -> bool:
     is_collection = issubclass(kind, abc.Iterable) and not issubclass(kind, (str, bytes)) and not _is_record(kind)
     return is_collection and issubclass(kind, abc.Mapping) == is_mapping

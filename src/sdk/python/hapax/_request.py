@@ -6,7 +6,6 @@ is stored with the outcome. One with classes has a finer digest too, which goes 
 record and the retry have one; otherwise the JSON form does."""
 
 import contextlib
-import enum
 import functools
 import hashlib
 import json
@@ -17,18 +16,11 @@ from decimal import Decimal
 from typing import Any, Final, cast
 
 from ._forms import (
-    BYTES,
     LEAVES,
-    MAPPINGS,
-    SEQUENCES,
-    SETS,
     BadValueError,
     Written,
     declared_names,
-    is_of_stripe,
     is_plain,
-    is_pydantic,
-    is_scalar,
     member_name,
     own_attributes,
     record_fields,
@@ -37,6 +29,7 @@ from ._forms import (
     sort_key,
     to_json,
 )
+from ._traits import BYTES, traits_of
 
 #: Names that another type has in JSON too: keys that are no strings, and the tags below.
 _AMBIGUOUS_NAME: Final = re.compile(r"-?[0-9][0-9.e+-]*|true|false|null|\$set|\$map|\$bytes|\$secret")
@@ -61,6 +54,8 @@ class Request:
 
 def request_of(value: object, fields: object = None) -> Request:
     """Raises BadValueError if the request has no faithful form. `fields` are the claim's: only those parts count."""
+    if type(value) is Request:
+        return value
     if isinstance(value, BYTES):
         return Request(bytes(value))
     notes: list[_Note] = []
@@ -107,30 +102,32 @@ def _class_notes(value: Any) -> Iterable[str]:
 def _form(value: Any, at: str, notes: list[_Note]) -> Any:
     if type(value) in LEAVES:
         return value
-    if isinstance(value, enum.Enum):
-        notes.extend((at, note) for note in _class_notes(value))
-        return _form(value.value if not is_scalar(value) else _bare(value), at, notes)
-    if is_scalar(value) or isinstance(value, (*MAPPINGS, *SEQUENCES, *SETS, Decimal)):
-        notes.extend((at, note) for note in _subclass_notes(value))
-    if is_scalar(value):
+    traits = traits_of(value)
+    if traits.is_enum:
+        notes += [(at, note) for note in _class_notes(value)]
+        return _form(_bare(value) if traits.is_scalar else value.value, at, notes)
+    is_known = traits.is_scalar or traits.is_mapping or traits.is_sequence or traits.is_set or isinstance(value, Decimal)
+    if is_known and type(value).__module__ not in _PLAIN_MODULES and type(value) is not Decimal:
+        notes += [(at, note) for note in _subclass_notes(value)]
+    if traits.is_scalar:
         return scalar_form(value)
-    if isinstance(value, MAPPINGS):
+    if traits.is_mapping:
         return _mapping_form(list(value.items()), at, notes)
-    if isinstance(value, SEQUENCES):
+    if traits.is_sequence:
         return [_form(item, f"{at}/{index}", notes) for index, item in enumerate(value)]
-    if isinstance(value, SETS):
+    if traits.is_set:
         return _tagged("$set", _unordered(value, f"{at}/$set", notes), at, notes)
-    if isinstance(value, BYTES):
+    if traits.is_bytes:
         return _tagged("$bytes", scalar_form(value), at, notes)
     if isinstance(value, Decimal):
         return _decimal_form(value)
-    if is_pydantic(value, "SecretStr", "SecretBytes", "Secret"):  # Its text is the same for all values.
+    if traits.is_secret:  # Its text is the same for all values.
         secret = sort_key(_form(value.get_secret_value(), at, notes))
         return _tagged("$secret", hashlib.sha256(secret.encode()).hexdigest(), at, notes)
     if (fields := record_fields(value, with_private=True)) is not None:
-        notes.extend((at, note) for note in _class_notes(value))
+        notes += [(at, note) for note in _class_notes(value)]
         return _mapping_form(list(fields.items()), at, notes, declared_names(value))
-    if is_of_stripe(value):  # Any other `to_dict` may leave out what tells two requests apart.
+    if traits.is_of_stripe:  # Any other `to_dict` may leave out what tells two requests apart.
         return _form({name: item for name, item in value.to_dict().items() if name != "pending_webhooks"}, at, notes)
     return scalar_form(value)
 
@@ -180,25 +177,23 @@ def _unordered(items: Iterable[Any], at: str, notes: list[_Note]) -> list[Any]:
 
 def _decimal_form(value: Decimal) -> str:
     """One spelling for equal amounts. `Decimal.normalize` would round to the precision of the context."""
-    sign, digits, exponent = value.as_tuple()
-    if not isinstance(exponent, int):
+    if not Decimal.is_finite(value):
         return Decimal.__str__(value)
     if not value:
         return "0"
-    kept = "".join(map(str, digits)).rstrip("0")
-    exponent += len(digits) - len(kept)
-    text = f"{'-' if sign else ''}{kept}E{exponent}"
+    digits, _, of_first = Decimal.__format__(value, "E").partition("E")
+    kept = digits.replace(".", "").rstrip("0")
+    exponent = int(of_first) + 1 - len(kept.lstrip("-"))
+    text = f"{kept}E{exponent}"
     return format(Decimal(text), "f") if abs(exponent) <= _PLAIN_DIGITS_MAX else text
 
 
 def _subclass_notes(value: Any) -> Iterable[str]:
     """What an instance of a subclass holds beside the content of its base class."""
     kind = type(value)
-    if kind.__module__ in _PLAIN_MODULES or kind is Decimal:
-        return
     yield f"class {kind.__name__}"
     # Private attributes of what `json` writes may differ between a call and its retry, and stored records never had them.
-    hidden = own_attributes(value, with_private=isinstance(value, (Decimal, *SETS)))
+    hidden = own_attributes(value, with_private=isinstance(value, (Decimal, set, frozenset)))
     if isinstance(value, dict) and hasattr(kind, "getlist"):  # `items()` shows only one of the values of each key.
         hidden["getlist()"] = {key: cast(Any, value).getlist(key) for key in value}
     for name, content in hidden.items():

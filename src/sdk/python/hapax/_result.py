@@ -6,12 +6,13 @@ from collections.abc import Callable, Sequence
 from hashlib import sha256
 from typing import Any, Final
 
-from ._forms import BYTES, Written, is_plain, loaded, result_form, result_json, to_json
+from ._forms import Written, is_plain, loaded, result_form, result_json, to_json
 from ._lazy import Layer, check_finished
 from ._options import Hook
 from ._rebuild import rebuild
 from ._tags import AS_JSON, Tag, pack, tag_of
 from ._text import message
+from ._traits import BYTES
 
 _log = logging.getLogger("hapax")
 RESULT_BYTES_MAX: Final = 256 << 10

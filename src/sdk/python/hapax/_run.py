@@ -17,11 +17,12 @@ from itertools import count
 from typing import Any, Generic, TypeVar
 
 from ._clock import now
-from ._forms import BYTES, BadValueError, result_json
+from ._forms import BadValueError, result_json
 from ._options import Exceptions, Hook
 from ._renewers import start_renewing
 from ._result import members_of
 from ._revisions import read_revision
+from ._traits import BYTES
 from .errors import Answer, HapaxError, InDoubt, InFlight, LostLease, Unavailable, Unrecorded
 
 T = TypeVar("T")

@@ -19,26 +19,13 @@ import types
 import uuid
 import zlib
 from collections import Counter, OrderedDict, deque
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from decimal import Decimal
 from fractions import Fraction
 from typing import Any, Final
 
-from ._forms import (
-    BYTES,
-    LEAVES,
-    MAPPINGS,
-    SEQUENCES,
-    SETS,
-    dumped,
-    is_of_stripe,
-    is_pydantic,
-    member_name,
-    own_dict,
-    record_fields,
-    result_form,
-    sort_key,
-)
+from ._forms import LEAVES, TEXTS, dumped, member_name, own_dict, record_fields, result_form, sort_key
+from ._traits import BYTES, traits_of
 
 Tag = list[Any] | None
 AS_JSON: Final = ["json"]
@@ -69,26 +56,32 @@ def tag_of(value: Any) -> Tag:
     """The tag of a value that has a JSON form."""
     if type(value) in LEAVES or type(value) is float:
         return None
-    if isinstance(value, enum.Enum):
+    if type(value) in TEXTS:
+        return _of_text(value)
+    traits = traits_of(value)
+    if traits.is_enum:
         return _of_class(value, tag_of(value.value))
-    if is_of_stripe(value):
+    if traits.is_of_stripe:
         return OF_STRIPE
-    if isinstance(value, MAPPINGS):
+    if traits.is_mapping:
         return _of_mapping(value, _name(value, MAPPING_TYPES) or "dict")
-    if isinstance(value, (*SEQUENCES, *SETS)):
+    if traits.is_sequence or traits.is_set:
         tag = _of_sequence(value)
         return _of_class(value, tag) if isinstance(value, tuple) and hasattr(value, "_fields") else tag
-    if is_pydantic(value, "BaseModel"):
+    if traits.is_model:
         return _of_class(value, tag_of(dumped(value)))
     if (fields := record_fields(value)) is not None:
         is_namespace = type(value) is types.SimpleNamespace
         return _of_mapping(fields, "SimpleNamespace") if is_namespace else _of_class(value, _of_mapping(fields, "dict"))
     if (members := own_dict(value)) is not None:
         return _of_mapping(members, "dict")
+    return _of_text(value)
 
+
+def _of_text(value: Any) -> Tag:
     if isinstance(value, datetime.datetime) and (zone := getattr(value.tzinfo, "key", None)):
         return ["datetime", zone]
-    name = _name(value, tuple(SCALARS)) or ("bytes" if isinstance(value, BYTES) else None)
+    name = _name(value, SCALARS) or ("bytes" if isinstance(value, BYTES) else None)
     return [name] if name else None
 
 
@@ -102,7 +95,9 @@ def unpack_tag(header: str | None) -> Tag:
     return json.loads(zlib.decompress(base64.b64decode(header))) if header else None
 
 
-def _name(value: object, kinds: tuple[type, ...]) -> str | None:
+def _name(value: object, kinds: Collection[type]) -> str | None:
+    if type(value) in kinds:
+        return type(value).__name__
     return next((kind.__name__ for kind in kinds if isinstance(value, kind)), None)
 
 
@@ -111,14 +106,15 @@ def _of_class(value: object, content: Tag) -> Tag:
 
 
 def _of_sequence(value: Any) -> Tag:
-    items = sorted(value, key=lambda item: sort_key(result_form(item))) if isinstance(value, SETS) else value
+    items = sorted(value, key=lambda item: sort_key(result_form(item))) if traits_of(value).is_set else value
     name = _name(value, SEQUENCE_TYPES) or "list"
     tags = list(map(tag_of, items))
     return [name, tags] if any(tags) else None if name == "list" else [name, []]
 
 
 def _of_mapping(mapping: Any, name: str) -> Tag:
-    values = {member_name(key): tag for key, item in mapping.items() if type(item) not in LEAVES and (tag := tag_of(item))}
+    values = {key if type(key) is str else member_name(key): tag for key, item in mapping.items()
+              if type(item) not in LEAVES and (tag := tag_of(item))}
     keys = {member_name(key): _of_key(key) for key in mapping if type(key) is not str}
     return [name, values, keys] if values or keys or name != "dict" else None
 

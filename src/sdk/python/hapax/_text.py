@@ -1,5 +1,6 @@
 """Messages for operators. Making one never fails, and a node never refuses it: a message must not block a change of state."""
 
+import functools
 import os
 import re
 import socket
@@ -25,4 +26,9 @@ def message(source: object, bytes_max: int = REASON_BYTES_MAX, show: Callable[[o
 
 def holder_name() -> str:
     """This process, as a record names it to operators."""
-    return f"{message(socket.gethostname(), 100)}, pid {os.getpid()}"
+    return _name_of(os.getpid())
+
+
+@functools.cache
+def _name_of(process: int) -> str:
+    return f"{message(socket.gethostname(), 100)}, pid {process}"

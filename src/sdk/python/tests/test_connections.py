@@ -10,7 +10,6 @@ import struct
 import threading
 import unittest
 from collections.abc import Iterator
-from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from unittest import mock
 
@@ -60,16 +59,23 @@ class Resets(unittest.TestCase):
         self.assert_hint(iter([TLS_ALERT]))
 
     def test_a_reset_before_the_body_is_sent_does_not_hide_the_alert(self) -> None:
-        send = HTTPConnection.send
-
-        def send_and_await_reset(connection: HTTPConnection, data: bytes) -> None:
-            send(connection, data)
+        def send_after_reset(connection: socket.socket, data: bytes) -> None:
+            connection.send(data[:2])
             poll = select.poll()
-            poll.register(connection.sock, select.POLLHUP)
+            poll.register(connection, select.POLLHUP)
             poll.poll(10_000)
+            connection.send(data[2:])
 
-        with mock.patch.object(HTTPConnection, "send", send_and_await_reset):
+        with mock.patch.object(Client, "sendall", send_after_reset), mock.patch("socket.create_connection", Client.to):
             self.assert_hint(itertools.repeat(TLS_ALERT))
+
+
+class Client(socket.socket):
+    @classmethod
+    def to(cls, address, _timeout):
+        opened = cls()
+        opened.connect(address)
+        return opened
 
 
 class Connections(unittest.TestCase):

@@ -1,13 +1,13 @@
 """The `traceparent` header: where it comes from, and which calls have it."""
 
 import asyncio
-import http.client
 import sys
 import threading
 import types
 from unittest import mock
 
 import hapax
+from hapax._messages import Connection
 
 from .support import OPERATION, KeyedTest
 
@@ -19,16 +19,16 @@ class TraceTest(KeyedTest):
         super().setUp()
         #: The verb and the header of each request for this test's key, and of listings.
         self.sent, self.has_beaten = [], threading.Event()
-        request = http.client.HTTPConnection.request
+        ask = Connection.ask
 
-        def watched(connection, method, path, body, headers):
+        def watched(connection, path, headers, body, within):
             if not body or self.key.encode() in body:
                 self.sent.append((path.split("?")[0].rsplit("/")[-1], headers.get("traceparent")))
                 if b'"seq":0' in body:
                     self.has_beaten.set()
-            request(connection, method, path, body, headers)
+            return ask(connection, path, headers, body, within)
 
-        self.patch(mock.patch.object(http.client.HTTPConnection, "request", watched))
+        self.patch(mock.patch.object(Connection, "ask", watched))
 
     def patch(self, patcher):
         patcher.start()

@@ -6,7 +6,7 @@ import typing
 from collections.abc import Callable
 from typing import Any, Final
 
-from .._forms import BadValueError, result_json
+from .._forms import BadValueError, is_plain, result_json, to_json
 from .._hints import parameter_hints
 from .._rebuild import rebuild
 from .._request import request_of
@@ -33,6 +33,9 @@ class Arguments:
         stored: dict[str, Any] = {"values": {}, "python": {}}
         for name, value in values.items():
             try:
+                if is_plain(value, set()):
+                    stored["values"][name], stored["python"][name] = json.loads(to_json(value)), None
+                    continue
                 stored["values"][name], stored["python"][name] = json.loads(result_json(value)), tag_of(value)
                 if repr(request_of(self._value(stored, name))) != repr(request_of(value)):
                     raise ValueError("it would come back as another value; annotate it with its class")

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .._forms import BYTES, loaded
+from .._forms import loaded
 from .._joined import is_of_one_step
 from .._lazy import Layer, restore
 from .._options import ExceptionFilter, Hook
@@ -18,6 +18,7 @@ from .._run import unpack
 from .._scope import Scope
 from .._tags import Tag, tag_of, unpack_tag
 from .._text import message
+from .._traits import BYTES
 from ..errors import Answer, NothingHappened, Reject, Rejected, TryAgain
 
 End = Answer
