@@ -2,21 +2,22 @@
  * Sends the calls that become ready in the same turn of the event loop through `/v1/batch`.
  *
  * Contract: only calls to one node and with one trace share a request, and none waits for company. Each gets the reply that it
- * would get alone, or the error of the request, or is told to go alone. One that is aborted leaves the others as they are.
+ * would get alone, or the error of the request, or is told to go alone. One that is stopped leaves the others as they are.
  */
 "use strict";
 const { setImmediate: endOfTurn } = require("./builtins.cjs").timers;
 const { Silence } = require("./diagnosis.cjs");
+const { Stop } = require("./stop.cjs");
 
 /** @import { Answer } from "./errors.cjs" */
 /** @import { Reply } from "./failover.cjs" */
-/** @typedef {(node: number, body: string, signal: AbortSignal, traceparent: string | null) => Promise<Reply>} Post */
+/** @typedef {(node: number, body: string, stop: Stop, traceparent: string | null) => Promise<Reply>} Post */
 /** With `isLeftOut`, the batch did not take the call, which must be sent alone. @typedef {Reply & { isLeftOut: boolean }} Part */
 /**
  * @typedef {object} Call
  * @property {string} text
  * @property {number} bytes
- * @property {AbortSignal} signal
+ * @property {Stop} stop
  * @property {number} timeout
  * @property {(part: Part | undefined) => void} resolve
  * @property {(error: unknown) => void} reject
@@ -40,15 +41,16 @@ class Batches {
 
   /**
    * The call's part of a batch; undefined if it is large or has no company, and was not sent. Rejects after `timeout`.
-   * @param {{ node: number, traceparent: string | null, verb: string, body: string, signal: AbortSignal, timeout: number }} call
+   * @param {{ node: number, traceparent: string | null, verb: string, body: string, stop: Stop, timeout: number }} call
    * @returns {Promise<Part | undefined>}
    */
-  send({ node, traceparent, verb, body, signal, timeout }) {
+  send({ node, traceparent, verb, body, stop, timeout }) {
+    if (!VERBS.has(verb) || body.length > CALL_BYTES_MAX) return Promise.resolve(undefined);
     const text = `{"verb":"${verb}",${body.slice(1)}`;
     const bytes = Buffer.byteLength(text);
-    if (!VERBS.has(verb) || bytes > CALL_BYTES_MAX) return Promise.resolve(undefined);
+    if (bytes > CALL_BYTES_MAX) return Promise.resolve(undefined);
     const calls = this.#gathering(node, traceparent);
-    return new Promise((resolve, reject) => calls.push({ text, bytes, signal, timeout, resolve, reject }));
+    return new Promise((resolve, reject) => calls.push({ text, bytes, stop, timeout, resolve, reject }));
   }
 
   /** @param {number} node @param {string | null} traceparent @returns {Call[]} */
@@ -61,8 +63,8 @@ class Batches {
     this.#ready.set(name, calls);
     void endOfTurn().then(() => {
       this.#ready.delete(name);
-      for (const call of calls) if (call.signal.aborted) call.reject(call.signal.reason);
-      for (const batch of split(calls.filter((call) => !call.signal.aborted))) {
+      for (const call of calls) if (call.stop.reason) call.reject(call.stop.reason);
+      for (const batch of split(calls.filter((call) => !call.stop.reason))) {
         if (batch.length === 1) batch[0].resolve(undefined);
         else void this.#exchange(node, traceparent, batch);
       }
@@ -72,15 +74,15 @@ class Batches {
 
   /** Never rejects. @param {number} node @param {string | null} traceparent @param {Call[]} batch @returns {Promise<void>} */
   async #exchange(node, traceparent, batch) {
-    const [stop, waiting] = [new AbortController(), new Set(batch)];
+    const [stop, waiting] = [new Stop(), new Set(batch)];
     const watches = batch.map((call) =>
       watch(call, (error) => {
         call.reject(error);
-        if (waiting.delete(call) && waiting.size === 0) stop.abort(error);
+        if (waiting.delete(call) && waiting.size === 0) stop.stop(error);
       }),
     );
     try {
-      const whole = await this.#post(node, `{"calls":[${batch.map((call) => call.text).join(",")}]}`, stop.signal, traceparent);
+      const whole = await this.#post(node, `{"calls":[${batch.map((call) => call.text).join(",")}]}`, stop, traceparent);
       partsOf(whole, batch.length).forEach((part, index) => batch[index].resolve(part));
     } catch (error) {
       for (const call of batch) call.reject(error);
@@ -91,16 +93,15 @@ class Batches {
 }
 
 /**
- * Calls `leave` when the call is aborted or its time is over. Returns a function that ends the watch.
- * @param {Call} call @param {(error: unknown) => void} leave @returns {() => void}
+ * Calls `leave` when the call is stopped or its time is over. Returns a function that ends the watch.
+ * @param {Call} call @param {(error: Error) => void} leave @returns {() => void}
  */
-function watch({ signal, timeout }, leave) {
-  const onAbort = () => leave(signal.reason);
+function watch({ stop, timeout }, leave) {
   const timer = setTimeout(() => leave(new Silence("no answer")), timeout);
-  signal.addEventListener("abort", onAbort);
+  stop.listener = leave;
   return () => {
     clearTimeout(timer);
-    signal.removeEventListener("abort", onAbort);
+    if (stop.listener === leave) stop.listener = undefined;
   };
 }
 

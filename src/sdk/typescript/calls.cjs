@@ -23,6 +23,7 @@ const { HapaxError, InDoubt, InFlight, LostLease, Mismatch, RevisionConflict, Sp
 /** @typedef {import("./errors.cjs").Answer} Answer */
 /** @import { Reply } from "./failover.cjs" */
 /** @import { Sends } from "./sends.cjs" */
+/** @import { Stop } from "./stop.cjs" */
 /** @typedef {string | Uint8Array} Key */
 /** @typedef {"claim" | "renew" | "step" | "complete" | "release" | "resolve" | "forget" | "get"} Verb */
 
@@ -59,12 +60,12 @@ const KINDS = {
 
 /** The verbs of the protocol. */
 class Calls {
-  #batches = new Batches((node, body, signal, traceparent) => this.#request(node, "/v1/batch", body, signal, traceparent));
+  #batches = new Batches((node, body, stop, traceparent) => this.#request(node, "/v1/batch", body, stop, traceparent));
   #failover;
   /** Of each node, `host:port` as a hint names it. */
   #addresses;
   #ranks = new Ranks();
-  #send;
+  #senders;
   #traceSource;
 
   /**
@@ -84,7 +85,6 @@ class Calls {
     let { nodes, security } = options;
     const { tenant = process.env.HAPAX_TENANT || "default", timeout_ms = 10_000, open = false, traceparent } = options;
     security ??= process.env.HAPAX_SECURITY_DIR;
-    this.#send = sender(security);
     nodes ??= process.env.HAPAX_NODES || "http://127.0.0.1:7431";
     /** @internal */
     this._nodes = (typeof nodes === "string" ? nodes.split(",") : nodes).map(baseUrlOf);
@@ -95,6 +95,7 @@ class Calls {
     this.#traceSource = traceparent;
     this.#failover = new Failover(this._nodes.length);
     this.#addresses = this._nodes.map(addressOf);
+    this.#senders = this._nodes.map((node) => sender(node, security));
     /** @internal */
     this._tenant = tenant;
     /** @internal */
@@ -106,12 +107,12 @@ class Calls {
    * HapaxError for every answer that means: stop, and a TypeError for a member that has no faithful form.
    * @param {Verb} verb @param {string} operation @param {Key} key @param {Answer} [members] @returns {Promise<Answer>}
    */
-  async call(verb, operation, key, { timeout_ms = this._timeout, tenant = this._tenant, traceparent, ...given } = {}) {
-    const { _sends: sends, _alone: isAlone, ...members } = given;
+  async call(verb, operation, key, members = {}) {
+    const { timeout_ms = this._timeout, tenant = this._tenant, traceparent, _sends: sends, _alone: isAlone, ...others } = members;
     checkDuration("timeout_ms", timeout_ms);
     if (verb === "claim") noteClaim();
-    const parent = this._traceOf({ traceparent, trace: members.trace });
-    const { text, hold } = await bodyOf(verb, { tenant, operation, key, ...members });
+    const parent = this._traceOf({ traceparent, trace: others.trace });
+    const { text, hold } = await bodyOf(verb, { tenant, operation, key, ...others });
     return this._ask(`/v1/${verb}`, text, timeout_ms, hold, parent, { verb: isAlone || hold > 0 ? undefined : verb, sends });
   }
 
@@ -148,7 +149,7 @@ class Calls {
   async _ask(path, body, timeout, hold = 0, traceparent = null, { verb, sends } = {}) {
     const text = typeof body === "function" ? body : () => body;
     const first = text(hold);
-    if (Buffer.byteLength(first ?? "") > BODY_BYTES) {
+    if (first && first.length > BODY_BYTES / 3 && Buffer.byteLength(first) > BODY_BYTES) {
       throw new HapaxError({ reply: "too_large", definite: true, detail: "the request is over 1 MiB" });
     }
     /** @type {Sends["count"]} */
@@ -156,12 +157,12 @@ class Calls {
     // A batch is as slow as its slowest call: half of the time is kept for a try alone.
     let forBatch = verb && first ? { verb, body: first, traceparent, timeout: Math.min(timeout / 2, BATCH_TIMEOUT_MS) } : undefined;
     /** @type {import("./failover.cjs").Exchange} */
-    const send = async (node, holdLeft, signal) => {
+    const send = async (node, holdLeft, stop) => {
       const call = forBatch;
       forBatch = undefined;
-      const part = call && (await counted(() => this.#batches.send({ ...call, node, signal })));
-      signal.throwIfAborted();
-      const alone = () => this.#request(node, path, holdLeft < hold ? text(holdLeft) : first, signal, traceparent);
+      const part = call && (await counted(() => this.#batches.send({ ...call, node, stop })));
+      stop.throwIfStopped();
+      const alone = () => this.#request(node, path, holdLeft < hold ? text(holdLeft) : first, stop, traceparent);
       return fromNode(part && !part.isLeftOut ? part : await counted(alone));
     };
     const { status, answer } = await this.#failover.ask(send, timeout, hold);
@@ -178,9 +179,9 @@ class Calls {
     /** @type {Answer | undefined} */
     let obstacle;
     /** @type {import("./failover.cjs").Exchange} */
-    const send = async (node, holdLeft, signal) => {
+    const send = async (node, holdLeft, stop) => {
       const body = JSON.stringify({ ...members, wait_ms: holdLeft || undefined });
-      const request = () => this.#request(node, `/v1/http/${verb}`, body, signal, traceparent);
+      const request = () => this.#request(node, `/v1/http/${verb}`, body, stop, traceparent);
       const reply = fromNode(await (sends ? sends.count(request) : request()));
       if (!["unavailable", "deadline"].includes(reply.answer.reply)) obstacle = reply.answer;
       return reply;
@@ -195,12 +196,12 @@ class Calls {
 
   /**
    * One request. The answer is empty unless the body is a JSON object.
-   * @param {number} node @param {string} path @param {string | undefined} body @param {AbortSignal} signal
+   * @param {number} node @param {string} path @param {string | undefined} body @param {Stop} stop
    * @param {string | null} traceparent @returns {Promise<Reply>}
    */
-  async #request(node, path, body, signal, traceparent) {
+  async #request(node, path, body, stop, traceparent) {
     const headers = headersOf(traceparent, this.#ranks.header);
-    const { status, text, leader, rank } = await this.#send(this._nodes[node] + path, body, signal, headers);
+    const { status, text, leader, rank } = await this.#senders[node](path, body, stop, headers);
     if (rank) this.#ranks.note(rank);
 
     const named = leader ? this.#addresses.indexOf(leader.toLowerCase()) : -1;

@@ -74,12 +74,12 @@ function hiddenStateOf(object) {
 
 /**
  * Whether it has data that `Object.keys` does not list: a number or text that is not enumerable, or one that it inherits.
- * @param {any} object @returns {boolean}
+ * @param {any} object @param {number} listed How many it does list. @returns {boolean}
  */
-function hasUnlistedData(object) {
+function hasUnlistedData(object, listed) {
   /** @param {PropertyDescriptor} property @returns {boolean} */
   const isData = ({ value }) => ["number", "bigint", "string", "boolean"].includes(typeof value);
-  const hasUnlisted = Object.getOwnPropertyNames(object).length > Object.keys(object).length;
+  const hasUnlisted = Object.getOwnPropertyNames(object).length > listed;
   if (hasUnlisted && Object.values(Object.getOwnPropertyDescriptors(object)).some((it) => !it.enumerable && isData(it))) return true;
   for (let above = Object.getPrototypeOf(object); above && !isRoot(above); above = Object.getPrototypeOf(above)) {
     if (Object.hasOwn(above, "constructor")) continue; // What a class's prototype holds is the same for all its instances.

@@ -5,7 +5,9 @@
  * `fetch` takes no certificates, and several times the processor time.
  */
 "use strict";
-const { fs: { existsSync, readFileSync }, http, https, path: { join }, tls } = require("./builtins.cjs");
+const { fs: { existsSync, readFileSync }, http, https, path: { join }, tls, url: { urlToHttpOptions } } = require("./builtins.cjs");
+
+/** @import { Stop } from "./stop.cjs" */
 
 /** A proxy may close an idle connection at any time, and a call that meets this may have had an effect. */
 const AGENT = { keepAlive: true, timeout: 5_000 };
@@ -37,26 +39,32 @@ function secureAgent(directory) {
   return Object.assign(agent, { createConnection });
 }
 
-/** Returns the function that sends a request. @param {string | undefined} directory */
-function sender(directory) {
-  const [plain, secure] = [new http.Agent(AGENT), secureAgent(directory)];
+/** Returns the function that sends a request to this node. @param {string} node @param {string | undefined} directory */
+function sender(node, directory) {
+  const url = new URL(node);
+  const [{ request }, agent] = url.protocol === "https:" ? [https, secureAgent(directory)] : [http, new http.Agent(AGENT)];
+  const [{ hostname, port }, base] = [urlToHttpOptions(url), url.pathname.replace(/\/$/, "")];
   /**
-   * @param {string} url @param {string | undefined} body @param {AbortSignal} signal @param {Record<string, string>} headers
+   * @param {string} path @param {string | undefined} body @param {Stop} stop @param {Record<string, string>} fields
    * @returns {Promise<{ status: number, text: string, leader?: string, rank?: string }>}
    */
-  return (url, body, signal, headers) =>
+  return (path, body, stop, fields) =>
     new Promise((resolve, reject) => {
+      stop.throwIfStopped();
       const token = directory && read(directory, "token");
-      const [{ request }, agent] = url.startsWith("https:") ? [https, secure] : [http, plain];
-      const all = token ? { ...headers, Authorization: `Bearer ${token.trim()}` } : headers;
-      const asked = request(url, { method: body === undefined ? "GET" : "POST", headers: all, agent, signal }, (response) => {
+      const headers = token ? { ...fields, Authorization: `Bearer ${token.trim()}` } : fields;
+      const asked = request({ hostname, port, path: base + path, method: body === undefined ? "GET" : "POST", headers, agent }, (response) => {
         const { "hapax-leader": leader, "hapax-rank": rank } = /** @type {Record<string, string | undefined>} */ (response.headers);
-        let text = "";
-        response.setEncoding("utf8");
-        response.on("data", (part) => (text += part));
-        response.on("end", () => resolve({ status: response.statusCode ?? 0, text, leader, rank }));
+        /** @type {Buffer[]} */
+        const parts = [];
+        response.on("data", (part) => parts.push(part));
+        response.on("end", () => {
+          stop.listener = undefined;
+          resolve({ status: response.statusCode ?? 0, text: Buffer.concat(parts).toString(), leader, rank });
+        });
         response.on("error", reject);
       });
+      stop.listener = (reason) => asked.destroy(reason);
       asked.on("error", reject);
       asked.end(body);
     });

@@ -10,10 +10,11 @@
 "use strict";
 const { Silence, describe, isSilence } = require("./diagnosis.cjs");
 const { Unavailable } = require("./errors.cjs");
+const { Stop } = require("./stop.cjs");
 
 /** @typedef {import("./errors.cjs").Answer} Answer */
 /** @typedef {{ status: number, answer: Answer, leader?: number }} Reply */
-/** @typedef {(node: number, holdLeft: number, signal: AbortSignal) => Promise<Reply>} Exchange */
+/** @typedef {(node: number, holdLeft: number, stop: Stop) => Promise<Reply>} Exchange */
 /** @typedef {{ node: number, reply?: Reply, failure?: string, isMistake?: boolean }} Outcome */
 
 /**
@@ -69,7 +70,7 @@ class Failover {
     const [begun, count] = [performance.now(), this.#turns.length];
     const [until, share] = [begun + hold + timeout, Math.min(timeout / count, ANSWER_TIMEOUT_MS)];
     const holdLeft = () => Math.max(Math.ceil(begun + hold - performance.now()), 0);
-    /** @type {Map<number, { stop: AbortController, outcome: Promise<Outcome> }>} */
+    /** @type {Map<number, { stop: Stop, outcome: Promise<Outcome> }>} */
     const open = new Map();
     /** @type {Set<number>} */
     const tried = new Set();
@@ -78,13 +79,12 @@ class Failover {
     try {
       while (performance.now() < until) {
         if (open.size < count && performance.now() >= nextAt) {
-          const stop = new AbortController();
+          const stop = new Stop();
           latest = this.#choose(tried, open);
           open.set(latest, { stop, outcome: this.#attempt(exchange, latest, holdLeft, stop) });
           nextAt = performance.now() + holdLeft() + share;
         }
-        const outcomes = Array.from(open.values(), ({ outcome }) => outcome);
-        const ended = await firstBefore(open.size < count ? Math.min(nextAt, until) : until, outcomes);
+        const ended = await firstBefore(open.size < count ? Math.min(nextAt, until) : until, open.values());
         if (!ended) continue;
         open.delete(ended.node);
         if (ended.reply) {
@@ -103,7 +103,7 @@ class Failover {
         backoff = Math.min(backoff * 2 || 50, BACKOFF_MAX_MS);
       }
     } finally {
-      for (const { stop } of open.values()) stop.abort();
+      for (const { stop } of open.values()) stop.stop(new Silence("no answer"));
     }
     const detail = `no node answered in time: ${failure}`;
     throw new Unavailable({ reply: "unavailable", detail, ...(hasMistake && { outage: false }) });
@@ -145,19 +145,19 @@ class Failover {
 
   /**
    * Never rejects.
-   * @param {Exchange} exchange @param {number} node @param {() => number} holdLeft @param {AbortController} stop
+   * @param {Exchange} exchange @param {number} node @param {() => number} holdLeft @param {Stop} stop
    * @returns {Promise<Outcome>}
    */
   #attempt(exchange, node, holdLeft, stop) {
     return this.#turns[node][holdLeft() > 0 ? "held" : "others"].take(async () => {
       const hold = holdLeft();
-      const timer = setTimeout(() => stop.abort(new Silence("no answer")), hold + ANSWER_TIMEOUT_MS * this.#turns.length);
+      const timer = setTimeout(() => stop.stop(new Silence("no answer")), hold + ANSWER_TIMEOUT_MS * this.#turns.length);
       try {
-        stop.signal.throwIfAborted();
-        const reply = await exchange(node, hold, stop.signal);
+        stop.throwIfStopped();
+        const reply = await exchange(node, hold, stop);
         return reply.status === 503 || reply.status === 504 ? { node, failure: reply.answer.detail } : { node, reply };
       } catch (/** @type {any} */ error) {
-        return { node, failure: describe(error), isMistake: !stop.signal.aborted && !isSilence(error) };
+        return { node, failure: describe(error), isMistake: !stop.reason && !isSilence(error) };
       } finally {
         clearTimeout(timer);
       }
@@ -167,21 +167,19 @@ class Failover {
 
 /**
  * The first of the outcomes, or undefined at `time` or somewhat earlier.
- * @param {number} time @param {Promise<Outcome>[]} outcomes @returns {Promise<Outcome | undefined>}
+ * @param {number} time @param {Iterable<{ outcome: Promise<Outcome> }>} tries @returns {Promise<Outcome | undefined>}
  */
-async function firstBefore(time, outcomes) {
-  /** @type {NodeJS.Timeout | undefined} */
-  let timer;
+function firstBefore(time, tries) {
   const delay = Math.min(Math.ceil(time - performance.now()), 2 ** 31 - 1); // A longer timer would fire at once.
-  /** @type {Promise<undefined>} */
-  const late = new Promise((resolve) => {
-    timer = setTimeout(() => resolve(undefined), Math.max(delay, 0));
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, Math.max(delay, 0), undefined);
+    for (const { outcome } of tries) {
+      void outcome.then((ended) => {
+        clearTimeout(timer);
+        resolve(ended);
+      });
+    }
   });
-  try {
-    return await Promise.race([...outcomes, late]);
-  } finally {
-    clearTimeout(timer);
-  }
 }
 
 module.exports = { Failover };

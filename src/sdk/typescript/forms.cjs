@@ -32,10 +32,14 @@ const EMITTER_SYMBOLS = new Set(Object.getOwnPropertySymbols(new EventEmitter())
  */
 function unwrap(value, name) {
   const mayConvert = (typeof value === "object" && value !== null) || typeof value === "function" || typeof value === "bigint";
-  if (!mayConvert || (types.isDate(value) && Number.isNaN(value.getTime()))) return value;
-  const converted = typeof value.toJSON === "function" ? value.toJSON(name) : value;
-  return types.isBoxedPrimitive(converted) ? converted.valueOf() : converted;
+  if (!mayConvert) return value;
+  const converts = typeof value.toJSON === "function" && !(types.isDate(value) && Number.isNaN(value.getTime()));
+  const converted = converts ? value.toJSON(name) : value;
+  return !isLiteral(converted) && types.isBoxedPrimitive(converted) ? converted.valueOf() : converted;
 }
+
+/** Most objects are, and this is quicker to ask than whether one is of a built-in class. @param {unknown} value @returns {boolean} */
+const isLiteral = (value) => typeof value === "object" && value !== null && Object.getPrototypeOf(value) === Object.prototype;
 
 /** @param {unknown} value @returns {boolean} */
 const isOwnForm = (value) =>
@@ -52,7 +56,7 @@ class Forms {
   /** Whether any has a part that `JSON.stringify` cannot write. */
   #needsWriter = false;
   /** @type {(() => Promise<void>)[]} */ #reads = [];
-  /** @type {Set<object>} */ #ancestors = new Set();
+  /** @type {object[]} */ #ancestors = [];
   /** @type {string[]} */ #path = [];
   /** The number of tagged containers around the present value. */
   #containers = 0;
@@ -96,16 +100,16 @@ class Forms {
     if (typeof value === "bigint") return this.#isRequest ? value : this.#tag("bigint", String(value));
     if (typeof value === "number" && !this.#isRequest) return this.#tag("number", String(value));
     // Inside a result's JSON data these have always been left out, or null; no content is lost with them.
-    if (!this.#isRequest && this.#containers === 0 && this.#ancestors.size > 0) {
+    if (!this.#isRequest && this.#containers === 0 && this.#ancestors.length > 0) {
       if (typeof value === "symbol" || typeof value === "function") return undefined;
       if (types.isDate(value) && Number.isNaN(value.getTime())) return null;
     }
     this.#path.push(name);
     if (typeof value !== "object") throw this.#noForm(typeof value === "number" ? String(value) : `a ${typeof value}`);
-    if (this.#ancestors.has(value)) throw this.#noForm("a circular reference");
-    this.#ancestors.add(value);
+    if (this.#ancestors.includes(value)) throw this.#noForm("a circular reference");
+    this.#ancestors.push(value);
     const form = Array.isArray(value) ? this.#array(value) : (this.#builtIn(value) ?? this.#object(value));
-    this.#ancestors.delete(value);
+    this.#ancestors.pop();
     this.#path.pop();
     return form;
   }
@@ -122,32 +126,34 @@ class Forms {
   /** @param {any} object @returns {Form} */
   #object(object) {
     if (/** @type {any} */ (JSON).isRawJSON(object)) return /** @type {Form} */ (this.of(new Raw(object.rawJSON), ""));
-    const names = Object.keys(object);
-    /** @type {Record<string, Form>} */
-    const members = {};
-    let hasMethods = false;
-    for (const name of names) {
-      const value = object[name];
+    /** @type {Record<string, any>} */
+    const members = { ...object };
+    let [count, hasMethods] = [0, false];
+    for (const name in members) {
+      if (!Object.prototype.hasOwnProperty.call(members, name)) continue;
+      count += 1;
+      const value = members[name];
+      if (value !== null && isOwnForm(value)) continue;
       const isMethod = !this.#isRequest && typeof value === "function" && !("toJSON" in value);
       hasMethods ||= isMethod;
-      const form = isMethod ? undefined : this.of(value, name);
-      if (form !== undefined) addMember(members, name, form);
+      const form = (members[name] = isMethod ? undefined : this.of(value, name));
       if (form === null || value?.rawJSON === "null") this.nulls.push([...this.#path, name]);
     }
-    const isEmptied = hasMethods && Object.keys(members).length === 0;
-    if (isEmptied || this.hides(object, names.length === 0)) throw this.#noForm(describe(object));
+    const isEmptied = hasMethods && Object.values(members).every((it) => it === undefined);
+    if (isEmptied || this.hides(object, count)) throw this.#noForm(describe(object));
     return members;
   }
 
   /**
-   * Whether the enumerable properties of `object` leave out too much of it.
-   * @param {any} object @param {boolean} looksEmpty @returns {boolean}
+   * Whether the enumerable properties of `object`, which are `count`, leave out too much of it.
+   * @param {any} object @param {number} count @returns {boolean}
    */
-  hides(object, looksEmpty) {
-    if (types.isTypedArray(object)) return false;
-    if (isNodeStream(object) || brandOf(object) === "Response") return true;
+  hides(object, count) {
+    const looksEmpty = count === 0;
+    if (ArrayBuffer.isView(object) && types.isTypedArray(object)) return false;
+    if (isNodeStream(object) || (Symbol.toStringTag in object && brandOf(object) === "Response")) return true;
     if (!this.#isRequest && !looksEmpty) return false;
-    if (this.#isRequest && hasUnlistedData(object)) return true;
+    if (this.#isRequest && hasUnlistedData(object, count)) return true;
     const state = hiddenStateOf(object);
     if (state === "certain" || (looksEmpty && state === "possible")) return true;
     if (looksEmpty && (this.#isRequest || !isPlain(object)) && Reflect.ownKeys(object).length > 0) return true;
@@ -278,15 +284,6 @@ class Forms {
     const place = JSON.stringify(this.#path.join("."));
     return new TypeError(`${place} is ${what}, which has no faithful JSON form: convert it, leave it out, or give it a toJSON method`);
   }
-}
-
-/**
- * An assignment to an inherited name may set the prototype, or throw if that is frozen.
- * @param {Record<string, Form>} members @param {string} name @param {Form} value @returns {void}
- */
-function addMember(members, name, value) {
-  if (name in Object.prototype) Object.defineProperty(members, name, { value, enumerable: true });
-  else members[name] = value;
 }
 
 /** @param {object} object @returns {string} */

@@ -8,7 +8,7 @@
 
 /** @typedef {null | boolean | number | bigint | string | Raw | Tagged | FormList | FormObject} Form */
 /** @typedef {Form[]} FormList */
-/** @typedef {{ [name: string]: Form }} FormObject */
+/** A member that is undefined is absent. @typedef {{ [name: string]: Form | undefined }} FormObject */
 
 /** JSON text that is already written. */
 class Raw {
@@ -44,6 +44,7 @@ function write(form, style) {
     return `[${parts.join(",")}]`;
   }
   for (const name of Object.keys(form)) {
+    if (form[name] === undefined) continue;
     const escaped = style !== "plain" && name.startsWith("$") ? `$${name}` : name;
     parts.push(`${JSON.stringify(escaped)}:${write(form[name], style)}`);
   }

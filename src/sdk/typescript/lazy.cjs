@@ -161,11 +161,17 @@ const finishParts = async (value, copies) => (hasLazyPart(value) ? copyFinished(
 const isContainer = (object) =>
   !hasMethod(object, "toJSON") && (Array.isArray(object) || isPlain(object) || types.isMap(object) || types.isSet(object));
 
-/** No getter runs. @param {any} object @returns {unknown[]} */
+/** Those that are objects. No getter runs. @param {any} object @returns {object[]} */
 function partsOf(object) {
-  if (types.isMap(object)) return [...object.keys(), ...object.values()];
-  if (types.isSet(object) || Array.isArray(object)) return [...object];
-  return Object.keys(object).map((name) => Object.getOwnPropertyDescriptor(object, name)?.value);
+  if (Array.isArray(object)) return [...object].filter(isObject);
+  if (Symbol.iterator in object && types.isMap(object)) return [...object.keys(), ...object.values()].filter(isObject);
+  if (Symbol.iterator in object && types.isSet(object)) return [...object].filter(isObject);
+  const parts = [];
+  for (const name of Object.keys(object)) {
+    const value = Object.getOwnPropertyDescriptor(object, name)?.value;
+    if (isObject(value)) parts.push(value);
+  }
+  return parts;
 }
 
 /**
@@ -180,16 +186,19 @@ function hasLazyPart(root) {
     const isInInstance = open.length === 0;
     const value = /** @type {any} */ (isInInstance ? inInstances.pop() : open.pop());
     if (!isObject(value) || seen.has(value) || isRevoked(value)) continue;
-    seen.add(value);
     if (isInInstance && types.isGeneratorObject(value)) {
       throw new TypeError("the result holds a generator inside an instance of a class: return it in a plain object");
     }
     if (!isInInstance && lazyKind(value)) {
       found = true;
+      seen.add(value);
       if (types.isPromise(value)) observe(value);
     } else if (!hasMethod(value, "toJSON") && !ArrayBuffer.isView(value) && !(value instanceof EventEmitter)) {
+      const parts = partsOf(value);
+      if (parts.length === 0) continue;
+      seen.add(value);
       const list = isInInstance || !isContainer(value) ? inInstances : open;
-      for (const part of partsOf(value)) if (isObject(part)) list.push(part);
+      for (const part of parts) list.push(part);
     }
   }
   return found;

@@ -123,7 +123,7 @@ function memberOf(given, name) {
   }
   const names = Object.keys(parent);
   if (names.includes(name)) return parent[name];
-  if (!new Forms("request").hides(parent, names.length === 0)) return undefined;
+  if (!new Forms("request").hides(parent, names.length)) return undefined;
   throw new TypeError(`a pointer in fields looks for ${JSON.stringify(name)} in an object whose state is hidden`);
 }
 

@@ -1,6 +1,5 @@
 /** The order in which calls ask nodes. The nodes here are functions. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { test } from "node:test";
 import { Unavailable } from "hapax";
 import { Failover } from "../failover.cjs";
@@ -9,12 +8,12 @@ const ANSWERED = { status: 200, answer: { reply: "state" } };
 const answers = async () => ANSWERED;
 const refuses = async () => ({ status: 503, answer: { reply: "unavailable", detail: "no leader" } });
 const isGone = () => Promise.reject(new Error("connection refused"));
-const isFrozen = (signal) => once(signal, "abort").then(isGone);
+const isFrozen = (stop) => new Promise((resolve) => (stop.listener = resolve)).then(isGone);
 
 /** The nodes that one call asked. */
 async function route(failover, nodes, timeout = 60_000) {
   const asked = [];
-  await failover.ask((node, holdLeft, signal) => (asked.push(node), nodes[node](signal)), timeout, 0);
+  await failover.ask((node, holdLeft, stop) => (asked.push(node), nodes[node](stop)), timeout, 0);
   return asked;
 }
 
@@ -34,17 +33,17 @@ test("a call tries every other node before it returns to one", async () => {
 });
 
 test("a frozen node takes only its share of a short timeout, also with more calls than turns", async () => {
-  const [failover, signals] = [new Failover(3), []];
-  const nodes = [(signal) => (signals.push(signal), isFrozen(signal)), answers, answers];
+  const [failover, stops] = [new Failover(3), []];
+  const nodes = [(stop) => (stops.push(stop), isFrozen(stop)), answers, answers];
   for (const asked of await Promise.all(Array.from({ length: 500 }, () => route(failover, nodes, 3000)))) assert.ok(asked.some((node) => node > 0));
-  assert.ok(signals.length >= 200 && signals.every((signal) => signal.aborted), "no request stays open");
+  assert.ok(stops.length >= 200 && stops.every((stop) => stop.reason), "no request stays open");
   assert.notEqual((await route(failover, nodes))[0], 0, "later calls begin elsewhere");
 });
 
 test("a slow node's answer still counts after the next one was asked", async () => {
   let answer;
   const slow = () => new Promise((resolve) => (answer = resolve));
-  const next = (signal) => (answer(ANSWERED), isFrozen(signal));
+  const next = (stop) => (answer(ANSWERED), isFrozen(stop));
   const failover = new Failover(3);
   assert.deepEqual(await route(failover, [slow, next, isFrozen], 3000), [0, 1]);
   assert.deepEqual(await route(failover, [answers, isFrozen, isFrozen]), [0], "the node that answered stays the first");
@@ -60,7 +59,7 @@ test("refusals during an election do not lead back to the frozen node", async ()
 
 test("the next node waits only for what is left", async () => {
   const holds = [];
-  await new Failover(3).ask((node, holdLeft, signal) => (holds.push(holdLeft), node === 0 ? isFrozen(signal) : answers()), 3000, 100);
+  await new Failover(3).ask((node, holdLeft, stop) => (holds.push(holdLeft), node === 0 ? isFrozen(stop) : answers()), 3000, 100);
   assert.equal(holds[1], 0);
 });
 

@@ -42,7 +42,7 @@ export class Calls {
      * HapaxError for every answer that means: stop, and a TypeError for a member that has no faithful form.
      * @param {Verb} verb @param {string} operation @param {Key} key @param {Answer} [members] @returns {Promise<Answer>}
      */
-    call(verb: Verb, operation: string, key: Key, { timeout_ms, tenant, traceparent, ...given }?: Answer): Promise<Answer>;
+    call(verb: Verb, operation: string, key: Key, members?: Answer): Promise<Answer>;
     /** The `traceparent` of a call that begins now. @internal @param {Answer} members */
     _traceOf(members: Answer): string | null;
     /**

@@ -28,9 +28,9 @@ export function isNodeStream(object: any): boolean;
 export function hiddenStateOf(object: object): HiddenState;
 /**
  * Whether it has data that `Object.keys` does not list: a number or text that is not enumerable, or one that it inherits.
- * @param {any} object @returns {boolean}
+ * @param {any} object @param {number} listed How many it does list. @returns {boolean}
  */
-export function hasUnlistedData(object: any): boolean;
+export function hasUnlistedData(object: any, listed: number): boolean;
 /**
  * Whether a subclass of a built-in class adds private fields.
  * @param {object} object @returns {boolean}

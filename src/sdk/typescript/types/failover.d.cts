@@ -4,7 +4,7 @@ export type Reply = {
     answer: Answer;
     leader?: number;
 };
-export type Exchange = (node: number, holdLeft: number, signal: AbortSignal) => Promise<Reply>;
+export type Exchange = (node: number, holdLeft: number, stop: Stop) => Promise<Reply>;
 export type Outcome = {
     node: number;
     reply?: Reply;
@@ -22,3 +22,4 @@ export class Failover {
     ask(exchange: Exchange, timeout: number, hold: number): Promise<Reply>;
     #private;
 }
+import { Stop } from "./stop.cjs";

@@ -31,9 +31,9 @@ export class Forms {
      */
     of(given: any, name: string): Form | undefined;
     /**
-     * Whether the enumerable properties of `object` leave out too much of it.
-     * @param {any} object @param {boolean} looksEmpty @returns {boolean}
+     * Whether the enumerable properties of `object`, which are `count`, leave out too much of it.
+     * @param {any} object @param {number} count @returns {boolean}
      */
-    hides(object: any, looksEmpty: boolean): boolean;
+    hides(object: any, count: number): boolean;
     #private;
 }

@@ -1,11 +1,14 @@
 export type Form = null | boolean | number | bigint | string | Raw | Tagged | FormList | FormObject;
 export type FormList = Form[];
+/**
+ * A member that is undefined is absent.
+ */
 export type FormObject = {
-    [name: string]: Form;
+    [name: string]: Form | undefined;
 };
 /** @typedef {null | boolean | number | bigint | string | Raw | Tagged | FormList | FormObject} Form */
 /** @typedef {Form[]} FormList */
-/** @typedef {{ [name: string]: Form }} FormObject */
+/** A member that is undefined is absent. @typedef {{ [name: string]: Form | undefined }} FormObject */
 /** JSON text that is already written. */
 export class Raw {
     /** @param {string} text */
