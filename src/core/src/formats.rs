@@ -88,4 +88,6 @@ rules! {
     leader_judges_horizon: 5,
     /// A record may have a [flow](crate::flow), and names its holder.
     has_flows: 5,
+    /// An erased doubt stays one if an import lengthens its memory.
+    import_spares_erased_doubt: 5,
 }

@@ -56,7 +56,7 @@ fn decide(imported: &Record, input: &VerbInput<'_>) -> Transition {
         (replaces(&new, found) || answers_gap(&new, found, input), is_same(&brought, found));
     let mut record = if is_replaced { joined(&new, found) } else { joined(found, &new) };
     if same && !is_replaced {
-        lengthen_memory(&mut record, &new);
+        lengthen_memory(&mut record, &new, input);
     }
     let is_changed = record != *found;
     // Even if a number has moved, two accounts of one request are compared, and a doubt that finds no place is reported.
@@ -100,12 +100,15 @@ fn meet_flow(new: &Record, found: &Record, input: &VerbInput<'_>) -> Option<Tran
 }
 
 /// Gives an imported record the memory of an equal one, if that is longer. With revisions, `kept_until` does this.
-fn lengthen_memory(record: &mut Record, equal: &Record) {
+fn lengthen_memory(record: &mut Record, equal: &Record, input: &VerbInput<'_>) {
     if record.imported.is_none() || record.history.is_some() {
         return;
     }
     let more_ms = equal.terms.memory_ms.saturating_sub(record.terms.memory_ms);
     record.terms.memory_ms += more_ms;
+    if input.rules().import_spares_erased_doubt() && record.is_erased_doubt() {
+        return;
+    }
     if let State::Spent(spent) = &mut record.state {
         spent.forgotten_at = spent.forgotten_at.after(more_ms);
     }
