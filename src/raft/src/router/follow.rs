@@ -136,8 +136,10 @@ pub(super) fn may_wait(ask: &Ask) -> bool {
 }
 
 /// As in the scheduler, a claim that may have waited gets no mark. One without `not_after` keeps it, and so stays invalid.
+/// Its caller then sets the mark itself, so its lapse is still no doubt.
 fn drop_mark_after_wait(request: &mut Request) {
     if let Ask::Claim(claim) = &mut request.ask {
+        claim.resumable |= claim.mark;
         claim.mark &= claim.wait_ms == 0 || request.not_after.is_none();
     }
 }
@@ -157,7 +159,7 @@ mod tests {
     use super::*;
     use hapax_core::{Fields, Key, LogTime, Nonce, Operation, Tenant};
 
-    fn keeps_mark(wait_ms: u64, not_after: Option<LogTime>) -> bool {
+    fn sent_again(wait_ms: u64, not_after: Option<LogTime>) -> ClaimAsk {
         let (tenant, operation) = (Tenant::new("acme").unwrap(), Operation::new("pay").unwrap());
         let ask = Ask::Claim(ClaimAsk {
             address: Address::new(&tenant, &operation, &Key::new("key").unwrap()),
@@ -172,7 +174,7 @@ mod tests {
             value: None,
             revision: None,
             mark: true,
-            resumable: true,
+            resumable: false,
             dated: None,
             is_lasting: false,
             flow: None,
@@ -181,13 +183,19 @@ mod tests {
 
         let mut request = Request { not_after, ask };
         drop_mark_after_wait(&mut request);
-        matches!(request.ask, Ask::Claim(claim) if claim.mark)
+        let Ask::Claim(claim) = request.ask else { unreachable!("it stays a claim") };
+        claim
     }
 
     #[test]
     fn only_a_valid_claim_that_waits_loses_its_mark() {
-        assert!(!keeps_mark(1, Some(LogTime(9))));
-        assert!(keeps_mark(0, Some(LogTime(9))));
-        assert!(keeps_mark(1, None));
+        assert!(!sent_again(1, Some(LogTime(9))).mark);
+        assert!(sent_again(0, Some(LogTime(9))).mark);
+        assert!(sent_again(1, None).mark);
+    }
+
+    #[test]
+    fn a_claim_without_its_mark_is_still_of_a_caller_that_sets_one() {
+        assert!(sent_again(1, Some(LogTime(9))).resumable);
     }
 }
