@@ -298,6 +298,22 @@ export const tests = {
     await tab.shows("#running", /the oldest 20 of 25/);
   },
 
+  async "another tab reads a list of its own"({ tab, desk }) {
+    await desk.doubt("hooli", "early", "1.00EUR", "Basket");
+    await go(tab, "doubts?tenant=hooli");
+    await tab.shows("#totals", /Waiting1of/);
+    await desk.doubt("hooli", "late", "2.00EUR", "Basket");
+    const other = await Tab.open(tab.page.browser(), tab.page.url());
+    await other.shows("#totals", /Waiting2of/);
+    await other.page.close();
+
+    await tab.page.bringToFront();
+    await tab.page.type("[name=text]", "late");
+    await tab.shows("#inbox", /This filter matches nothing/);
+    await tab.page.click("[data-do=reload]");
+    await tab.shows("#totals", /Waiting1of.*€2\.00/);
+  },
+
   async "a cluster that is silent is said to be so"({ tab, desk }) {
     await desk.stopCluster();
     await go(tab, "doubts");

@@ -47,7 +47,8 @@ impl Console {
     pub(crate) async fn inbox(&self, rows: usize, omission: &str) -> Result<Value> {
         let mut reload = true;
         until("the inbox", WITHIN, async || {
-            let ask = json!({"ask": "inbox", "query": {"order": "name"}, "offset": 0, "reload": reload});
+            let ask =
+                json!({"ask": "inbox", "tab": "", "query": {"order": "name"}, "offset": 0, "reload": reload});
             let inbox = self.call(ask).await.map_err(|error| error.to_string())?;
             reload = inbox["is_reading"] == false;
             let is_expected =

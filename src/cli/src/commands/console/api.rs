@@ -16,8 +16,8 @@ const ROWS: usize = 50;
 #[derive(Debug, Deserialize)]
 #[serde(tag = "ask", rename_all = "snake_case")]
 enum Ask {
-    Inbox { query: Query, offset: usize, reload: bool },
-    Csv { query: Query },
+    Inbox { tab: String, query: Query, offset: usize, reload: bool },
+    Csv { tab: String, query: Query },
     Checkpoints { items: Vec<Named> },
     Verdict(Order),
     Key(Named),
@@ -32,22 +32,22 @@ enum Ask {
 impl Console {
     pub(super) async fn answer(&self, body: &[u8]) -> anyhow::Result<Value> {
         match serde_json::from_slice(body).context("the call is not understood")? {
-            Ask::Inbox { query, offset, reload } => {
-                if reload || self.inbox.borrow().read_at_ms.is_none() {
-                    self.reload();
-                }
+            Ask::Inbox { tab, query, offset, reload } => {
+                let inbox = self.inbox(&tab, reload)?;
                 let unread = if query.text.is_empty() {
                     0
                 } else {
-                    Box::pin(self.read_checkpoints(&query.without_text())).await
+                    Box::pin(self.read_checkpoints(&inbox, &query.without_text())).await
                 };
-                Ok(self.screen(&query, offset, unread))
+                Ok(self.screen(&inbox.borrow(), &query, offset, unread))
             }
-            Ask::Csv { query } => {
-                let unread = Box::pin(self.read_checkpoints(&query.without_text())).await;
-                Box::pin(self.read_checkpoints(&query)).await;
-                let inbox = self.inbox.borrow();
-                ensure!(inbox.read_at_ms.is_some() && !inbox.is_reading, "the list is still being read");
+            Ask::Csv { tab, query } => {
+                let inbox = self.inboxes.borrow_mut().of(&tab);
+                let inbox = inbox.context("the console no longer holds this list; press Reload")?;
+                let unread = Box::pin(self.read_checkpoints(&inbox, &query.without_text())).await;
+                Box::pin(self.read_checkpoints(&inbox, &query)).await;
+                let inbox = inbox.borrow();
+                ensure!(!inbox.is_reading, "the list is still being read");
                 let text = query::csv(&query.select(inbox.items.values(), self.session.wall_ms()))?;
                 Ok(json!({ "text": text, "is_whole": omissions(&inbox, &query, unread).is_empty() }))
             }
@@ -68,8 +68,7 @@ impl Console {
         }
     }
 
-    fn screen(&self, query: &Query, offset: usize, unread: usize) -> Value {
-        let inbox = self.inbox.borrow();
+    fn screen(&self, inbox: &Inbox, query: &Query, offset: usize, unread: usize) -> Value {
         let found = query.select(inbox.items.values(), self.session.wall_ms());
         let offset = offset.min(found.len().saturating_sub(1) / ROWS * ROWS);
         json!({
@@ -81,7 +80,7 @@ impl Console {
             "totals": query::totals(&found),
             "without_value": found.iter().filter(|item| item.value.is_none()).count(),
             "oldest_ms": found.iter().map(|item| item.since_ms).min(),
-            "omissions": omissions(&inbox, query, unread),
+            "omissions": omissions(inbox, query, unread),
             "is_reading": inbox.is_reading,
             "read_at_ms": inbox.read_at_ms,
         })

@@ -2,6 +2,7 @@
 //!
 //! Contract: each read is audited, so a search or a CSV reads a checkpoint once, and only while few are missing.
 
+use super::inbox::SharedInbox;
 use super::item::Kind;
 use super::query::Query;
 use super::verdict::get;
@@ -29,10 +30,10 @@ impl Console {
     }
 
     /// Adds their checkpoints to the doubts that match, and returns how many of those that the user may read still lack one.
-    pub(super) async fn read_checkpoints(&self, query: &Query) -> usize {
+    pub(super) async fn read_checkpoints(&self, inbox: &SharedInbox, query: &Query) -> usize {
         let _one_at_a_time = self.reading_checkpoints.lock().await;
         let (unread, ranges) = {
-            let inbox = self.inbox.borrow();
+            let inbox = inbox.borrow();
             if inbox.is_reading {
                 return 0;
             }
@@ -51,7 +52,7 @@ impl Console {
         let ranges = &ranges;
         let reads = stream::iter(unread).map(|address| async move {
             let Ok((token, text)) = Box::pin(self.checkpoint(&address, ranges)).await else { return 1 };
-            if let Some(item) = self.inbox.borrow_mut().items.get_mut(&(address, None)) {
+            if let Some(item) = inbox.borrow_mut().items.get_mut(&(address, None)) {
                 item.checkpoint =
                     Some(if item.token == token { text } else { "the record has changed".to_owned() });
             }

@@ -29,11 +29,11 @@ use crate::render::Screen;
 use crate::session::Session;
 use clap::Args;
 use futures_util::{StreamExt as _, stream};
-use inbox::Inbox;
+use inbox::{Inboxes, SharedInbox};
 use port::Port;
 use serde_json::json;
 use std::cell::RefCell;
-use tokio::sync::{Mutex, Notify, mpsc};
+use tokio::sync::{Mutex, mpsc};
 
 /// The calls of the page that run at once.
 const CALLS_MAX: usize = 16;
@@ -59,9 +59,8 @@ struct Console {
     session: Session,
     /// The options with which a command reaches this cluster.
     options: String,
-    inbox: RefCell<Inbox>,
-    /// Asks for the inbox to be read.
-    reading: Notify,
+    inboxes: RefCell<Inboxes>,
+    to_read: mpsc::UnboundedSender<SharedInbox>,
     reading_checkpoints: Mutex<()>,
 }
 
@@ -84,11 +83,12 @@ impl ConsoleArgs {
         screen.show(&json!({ "link": link }), &format!("{link}\n"))?;
         screen.err("open this link in a browser, and keep it to yourself: it acts in your name until you press Ctrl-C\n")?;
 
+        let (to_read, unread) = mpsc::unbounded_channel();
         let console = Console {
             session,
             options: globals.to_reach(),
-            inbox: RefCell::default(),
-            reading: Notify::new(),
+            inboxes: RefCell::default(),
+            to_read,
             reading_checkpoints: Mutex::default(),
         };
         let (calls, mut waiting) = mpsc::channel::<port::Call>(CALLS_MAX);
@@ -100,7 +100,7 @@ impl ConsoleArgs {
             ended = port.serve(calls) => ended?,
             stopped = tokio::signal::ctrl_c() => stopped?,
             () = answering => {}
-            () = Box::pin(console.keep_reading()) => {}
+            () = Box::pin(console.keep_reading(unread)) => {}
         }
         Ok(Exit::Ok)
     }

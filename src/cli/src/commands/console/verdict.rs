@@ -188,7 +188,7 @@ impl Console {
         };
         Ok(match Box::pin(self.session.call(ask)).await {
             Ok(answer) if answer.reply == Reply::Resolved => {
-                self.inbox.borrow_mut().items.remove(&(address.clone(), None));
+                self.inboxes.borrow().remove(&(address.clone(), None));
                 End::Settled
             }
             // The client sends a call again if its reply is lost, so this verdict may be what let that attempt begin.

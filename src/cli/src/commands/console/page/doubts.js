@@ -9,6 +9,8 @@
 const READING_POLL_INTERVAL_MS = 250;
 
 const inbox = {
+  /** The console keeps a list for each tab. */
+  tab: crypto.randomUUID(),
   /** The filter under which the chosen were chosen. */
   filter: "",
   needsReload: true,
@@ -45,7 +47,7 @@ async function doubtsView(values) {
   inbox.filter = JSON.stringify(query);
 
   /** @type {InboxScreen} */
-  const shown = await call("inbox", { query, offset: Math.max(0, parseInt(values.get("offset") ?? "") || 0), reload });
+  const shown = await call("inbox", { tab: inbox.tab, query, offset: Math.max(0, parseInt(values.get("offset") ?? "") || 0), reload });
   const draw = () => drawInbox(shown);
   return shown.is_reading ? { draw, againMs: READING_POLL_INTERVAL_MS } : { draw, more: () => readCheckpoints(shown.rows) };
 }
@@ -135,7 +137,7 @@ function choose(items, isChosen) {
 
 /** @type {(values: URLSearchParams) => Promise<void>} */
 async function saveCsv(values) {
-  const { text, is_whole: isWhole } = await call("csv", { query: queryOf(values) });
+  const { text, is_whole: isWhole } = await call("csv", { tab: inbox.tab, query: queryOf(values) });
   const href = URL.createObjectURL(new Blob([text], { type: "text/csv" }));
   el("a", { href, download: `doubts-${new Date().toISOString().slice(0, 10)}${isWhole ? "" : "-incomplete"}.csv` }).click();
   URL.revokeObjectURL(href);
