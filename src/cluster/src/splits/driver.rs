@@ -80,7 +80,6 @@ impl Driver {
     }
 
     async fn step(&mut self, parent: &Replica, split: MapSplit) -> Result<(), Waits> {
-        let began = Instant::now();
         let map = self.router.context().map.now();
         let order =
             Order { is_wanted: split.order.is_wanted && !self.is_child_lost(&map, parent), ..split.order };
@@ -89,7 +88,9 @@ impl Driver {
         let silence = if self.child.is_none() { self.ask_child(None).await.err() } else { None };
         let known = |it: &SplitReply| Child::Known { split: it.split.clone(), has_voters: it.has_voters };
         let child = self.child.as_ref().map_or(Child::Silent, known);
+        let began = Instant::now();
         let next = split_step::next(self.router.context(), parent, order, child).await;
+        let reading = began.elapsed();
         let step = match next.map_err(|error| format!("its shard: {error}"))? {
             Next::Propose(verb) => verb.step,
             Next::Wait(reason) => return Err(silence.unwrap_or_else(|| text_of(reason).to_owned())),
@@ -126,9 +127,9 @@ impl Driver {
         }
         self.commit(parent, step).await?;
 
-        // Pages leave half of the time to callers.
+        // A page also leaves time to callers while it waits for its commit.
         if is_page {
-            sleep(began.elapsed().min(REST_MAX)).await;
+            sleep(reading.min(REST_MAX)).await;
         }
         Ok(())
     }

@@ -39,7 +39,7 @@ pub trait Source {
 /// A part of a scan.
 #[derive(Clone, Debug, Default)]
 pub struct Page {
-    /// At most [`limits::ENTRY_COMMANDS`] records, in address order.
+    /// Its records, in address order.
     pub rows: Vec<(Address, Arc<Record>)>,
     /// The address after which the scan continues; `None` at its end.
     pub next: Option<Address>,
@@ -52,6 +52,16 @@ impl Page {
             Scan::After(last) => read(Some(last)),
             Scan::Ended => Ok(Self::default()),
         }
+    }
+
+    /// The part of it whose rows of the child fit into one entry.
+    fn for_one_entry(mut self, child: Slice) -> Self {
+        let mut of_child = self.rows.iter().enumerate().filter(|(_, (address, _))| child.contains(address));
+        if let Some((at, _)) = of_child.nth(limits::ENTRY_COMMANDS) {
+            self.rows.truncate(at);
+            self.next = self.rows.last().map(|(address, _)| address.clone());
+        }
+        self
     }
 
     fn end(&self) -> Scan {
@@ -185,10 +195,10 @@ pub(super) fn leftovers<S: Source>(
     let mut to = from.clone();
     let page;
     if from.doubts == Scan::Ended {
-        page = Page::after(&from.records, |after| source.records(after))?;
+        page = Page::after(&from.records, |after| source.records(after))?.for_one_entry(child);
         to.records = page.end();
     } else {
-        page = Page::after(&from.doubts, |after| source.doubts(after))?;
+        page = Page::after(&from.doubts, |after| source.doubts(after))?.for_one_entry(child);
         to.doubts = page.end();
     }
 

@@ -64,6 +64,19 @@ fn a_fill_has_no_more_rows_than_an_entry_has_commands() {
 }
 
 #[test]
+fn a_page_with_more_rows_than_an_entry_is_copied_and_dropped_in_several() {
+    let mut family = Family::new();
+    family.parent.page = 1024;
+    for addresses in given(&family, 600).chunks(300) {
+        family.parent.apply(&claims(addresses));
+    }
+
+    let rows = until(&mut family, |_| false).into_iter().map(|verb| verb.rows().count());
+    assert_eq!(Vec::from_iter(rows.filter(|rows| *rows > 0)), [512, 88, 512, 88]);
+    assert_eq!((family.parent.records.0.len(), family.child.records.0.len()), (0, 600));
+}
+
+#[test]
 fn a_child_gets_its_routes_and_its_lift_only_from_its_parent() {
     let mut family = Family::new();
     let table = Arc::new(RouteTable { version: 7, floor: Token::from(1 << 58), ..RouteTable::default() });

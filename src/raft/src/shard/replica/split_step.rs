@@ -20,8 +20,8 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-/// The records that one step scans. About half of them are the child's.
-const PAGE: PageSize = PageSize { rows: limits::ENTRY_COMMANDS, bytes: 2 * limits::ENTRY_BYTES };
+/// The records that one step scans. About half of them are the child's, and fill an entry.
+const PAGE: PageSize = PageSize { rows: 2 * limits::ENTRY_COMMANDS, bytes: 4 * limits::ENTRY_BYTES };
 /// The bytes of log that one step reads.
 const LOG_BYTES_MAX: usize = 1 << 20;
 
