@@ -3,6 +3,7 @@
 //! Contract: no digit is lost, and the spelling is at most 21 bytes longer than the number: exponents are not expanded.
 
 use hapax_core::Invalid;
+use std::borrow::Cow;
 
 /// The powers of ten at which a number is written without an exponent, as in ECMAScript.
 const PLAIN_POWERS: std::ops::RangeInclusive<i128> = -6..=20;
@@ -10,7 +11,12 @@ const PLAIN_POWERS: std::ops::RangeInclusive<i128> = -6..=20;
 const DOUBLE_DIGITS: usize = 15;
 
 /// Normalises a number in the grammar of JSON: `1`, `1.0` and `10e-1` become `1`, and `-0` becomes `0`.
-pub(super) fn normalise(number: &str) -> Result<String, Invalid> {
+pub(super) fn normalise(number: &str) -> Result<Cow<'_, str>, Invalid> {
+    let is_short_integer = number.len() <= DOUBLE_DIGITS && number.bytes().all(|it| it.is_ascii_digit());
+    if is_short_integer { Ok(Cow::Borrowed(number)) } else { respell(number).map(Cow::Owned) }
+}
+
+fn respell(number: &str) -> Result<String, Invalid> {
     let (sign, unsigned) = number.strip_prefix('-').map_or(("", number), |rest| ("-", rest));
     let (mantissa, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
@@ -67,6 +73,7 @@ mod tests {
     proptest! {
         #[test]
         fn only_the_value_counts(digits in "[1-9]([0-9]{0,30}[1-9])?", power in -40..40_i32, zeros in 0..9_u8) {
+            let normalise = |number: &str| normalise(number).map(Cow::into_owned);
             let plain = normalise(&format!("{digits}e{power}"))?;
             let (padding, count) = ("0".repeat(zeros.into()), i32::from(zeros));
             let length = i32::try_from(digits.len())?;

@@ -5,6 +5,8 @@
 
 use hapax_core::Invalid;
 use serde::de::{Deserializer as _, Visitor};
+use std::borrow::Cow;
+use std::ops::Range;
 
 /// The maximum nesting depth of a value.
 const DEPTH_MAX: usize = 128;
@@ -16,7 +18,8 @@ pub(super) fn rewrite(
     text: &[u8],
     number: impl FnMut(&str, &mut Vec<u8>) -> Result<(), Invalid>,
 ) -> Result<Vec<u8>, Invalid> {
-    let mut writer = Writer { tokens: Tokens(text), out: Vec::with_capacity(text.len()), number };
+    let out = Vec::with_capacity(text.len());
+    let mut writer = Writer { tokens: Tokens(text), out, members: Vec::new(), unsorted: Vec::new(), number };
     writer.value(DEPTH_MAX)?;
     Ok(writer.out)
 }
@@ -24,21 +27,37 @@ pub(super) fn rewrite(
 struct Writer<'a, N> {
     tokens: Tokens<'a>,
     out: Vec<u8>,
+    /// Those of all objects that are open: each name, and where the member is from its object's start on.
+    members: Vec<(Cow<'a, [u8]>, Range<usize>)>,
+    /// The members of the object that is being sorted.
+    unsorted: Vec<u8>,
     number: N,
 }
 
-impl<N: FnMut(&str, &mut Vec<u8>) -> Result<(), Invalid>> Writer<'_, N> {
+impl<'a, N: FnMut(&str, &mut Vec<u8>) -> Result<(), Invalid>> Writer<'a, N> {
     fn value(&mut self, depth: usize) -> Result<(), Invalid> {
         let deeper = depth.checked_sub(1).ok_or(Invalid::new("body", "nested more than 128 deep"));
         match self.tokens.next().ok_or(NOT_JSON)? {
             b"[" => return self.array(deeper?),
             b"{" => return self.object(deeper?),
             literal @ (b"null" | b"true" | b"false") => self.out.extend_from_slice(literal),
-            quoted @ [b'"', ..] if quoted.contains(&b'\\') => write_text(&unquote(quoted)?, &mut self.out),
-            quoted @ [b'"', ..] => self.out.extend_from_slice(quoted),
+            quoted @ [b'"', ..] => drop(self.text(quoted)?),
             number => (self.number)(str::from_utf8(number).map_err(|_| NOT_JSON)?, &mut self.out)?,
         }
         Ok(())
+    }
+
+    /// Writes a string, and returns its content.
+    fn text(&mut self, quoted: &'a [u8]) -> Result<Cow<'a, [u8]>, Invalid> {
+        if let [b'"', content @ .., b'"'] = quoted
+            && !content.contains(&b'\\')
+        {
+            self.out.extend_from_slice(quoted);
+            return Ok(Cow::Borrowed(content));
+        }
+        let content = unquote(quoted)?;
+        write_text(&content, &mut self.out);
+        Ok(Cow::Owned(content))
     }
 
     fn array(&mut self, depth: usize) -> Result<(), Invalid> {
@@ -53,26 +72,28 @@ impl<N: FnMut(&str, &mut Vec<u8>) -> Result<(), Invalid>> Writer<'_, N> {
     }
 
     fn object(&mut self, depth: usize) -> Result<(), Invalid> {
-        let (start, mut members) = (self.out.len(), Vec::new());
+        let (start, first) = (self.out.len(), self.members.len());
         while !self.tokens.closes() {
-            let name = unquote(self.tokens.next().ok_or(NOT_JSON)?)?;
-            let from = self.out.len() - start;
+            let (from, quoted) = (self.out.len() - start, self.tokens.next().ok_or(NOT_JSON)?);
+            let name = self.text(quoted)?;
+            self.out.push(b':');
             self.value(depth)?;
-            members.push((name, from..self.out.len() - start));
+            self.members.push((name, from..self.out.len() - start));
         }
 
+        let members = &mut self.members[first..];
         members.sort_unstable_by(|(a, _), (b, _)| name_order(a, b));
         if members.windows(2).any(|pair| pair[0].0 == pair[1].0) {
             return Err(Invalid::new("body", "an object has a duplicate key"));
         }
 
-        let values = self.out.split_off(start);
+        self.unsorted.clear();
+        self.unsorted.extend_from_slice(&self.out[start..]);
+        self.out.truncate(start);
         self.out.push(b'{');
-        for (i, (name, value)) in members.into_iter().enumerate() {
+        for (i, (_, member)) in self.members.drain(first..).enumerate() {
             self.out.extend((i > 0).then_some(b','));
-            write_text(&name, &mut self.out);
-            self.out.push(b':');
-            self.out.extend_from_slice(&values[value]);
+            self.out.extend_from_slice(&self.unsorted[member]);
         }
         self.out.push(b'}');
         Ok(())
