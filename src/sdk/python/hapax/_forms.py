@@ -158,16 +158,17 @@ def _declared(kind: type) -> Collection[str]:
 def result_json(value: object) -> bytes:
     """The JSON text of a result or a checkpoint."""
     try:
-        return to_json(result_form(value))
+        return to_json(value if is_plain(value, set()) else result_form(value))
     except RecursionError:
         raise BadValueError("the value contains itself, or is nested too deeply") from None
 
 
 def body_json(members: dict[str, Any]) -> bytes:
-    """The text of a call. It takes that of a member which is `Written` as it is."""
-    own = {name: it for name, it in members.items() if type(it) is not Written}
-    taken = [b",%s:%s" % (to_json(name), it.text) for name, it in members.items() if name not in own]
-    return b"".join([result_json(own)[:-1], *taken, b"}"])
+    """The text of a call. It takes that of a member which is `Written` as it is, and so for the end of a step or a flow."""
+    taken = {name: it.text for name, it in members.items() if type(it) is Written}
+    taken |= {name: body_json(members[name]) for name in ("ended", "complete") if type(members.get(name)) is dict}
+    own = result_json({name: it for name, it in members.items() if name not in taken})[1:-1]
+    return b"{%s}" % b",".join([own] * bool(own) + [b'"%s":%s' % (name.encode(), text) for name, text in taken.items()])
 
 
 def result_form(value: Any) -> Any:

@@ -17,7 +17,7 @@ from itertools import count
 from typing import Any, Generic, TypeVar
 
 from ._clock import now
-from ._forms import BadValueError, result_json
+from ._forms import BadValueError, loaded, result_json
 from ._options import Exceptions, Hook
 from ._renewers import start_renewing
 from ._result import members_of
@@ -44,7 +44,7 @@ def unpack(answer: Answer, name: str, is_json: bool) -> Any:
     """The member `name` as it was sent: a JSON value, or bytes."""
     encoding = answer.get(name + "_encoding")
     if encoding not in ("utf-8", "base64"):
-        return answer.get(name)
+        return loaded(answer.get(name))
     data = base64.b64decode(answer[name]) if encoding == "base64" else answer[name].encode()
     return json.loads(data) if is_json else data
 

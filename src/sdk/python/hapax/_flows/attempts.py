@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any, NoReturn
 
 from .._attempt import Attempt, Driver, Handover
-from .._forms import BadValueError
+from .._forms import BadValueError, loaded
 from .._hints import result_hint
 from .._lazy import Finish, Layer, discard, finish
 from .._result import NO_FORM
@@ -173,7 +173,7 @@ class TransactionAttempt(Attempt):
                 raise InFlight({"reply": "in_flight", "detail": f"{why}; then: {unsure}"}) from cause
             raise TryAgain({"reply": "try_again", "detail": why}) from cause
 
-        stored = {**end, "metadata": {"content_type": None, **end["metadata"]}}
+        stored = {**{name: loaded(it) for name, it in end.items()}, "metadata": {"content_type": None, **end["metadata"]}}
         form, headers = form_in(end), end["metadata"].get("headers", ())
         try:
             answer = run._complete(end["outcome"], form, self.options.retention_ms, headers, None if form is NO_FORM else form)

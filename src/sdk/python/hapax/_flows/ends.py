@@ -1,6 +1,7 @@
 """How a step has ended, in the one form that the node, the row of a transaction and every attempt get.
 
-An end has the members of `ended` in the HTTP API. So the attempt that ran a step gets the same value as those that replay it."""
+An end has the members of `ended` in the HTTP API. So the attempt that ran a step gets the same value as those that replay it.
+Its result stays `Written` until it is sent, since the flow may change its own copy before that."""
 
 import base64
 import inspect
@@ -8,7 +9,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .._forms import loaded
+from .._forms import Written
 from .._joined import is_of_one_step
 from .._lazy import Layer, restore
 from .._options import ExceptionFilter, Hook
@@ -46,7 +47,8 @@ class Codec:
         """Its result is omitted if it cannot be stored. Raises TypeError if a part of it is work that has not run."""
         form, tag = success_form(self.name, value, self.encode), None
         if form is not NO_FORM and not isinstance(form, BYTES) and not (self.encode or self.decode):
-            tag = typed_result(value, form, self.hint(layers, tag_of(value)))[1]
+            is_plain = isinstance(form, Written) and form.was_plain
+            tag = typed_result(value, form, self.hint(layers, None if is_plain else tag_of(value)))[1]
         return _end("success", form, headers_of(self.request_types, [it for it in layers if it in ITERATORS], tag))
 
     def failure(self, error: BaseException, scope: Scope) -> End | None:
@@ -93,8 +95,6 @@ def form_in(end: End) -> Any:
 
 def _end(outcome: str, form: Any, headers: Sequence[tuple[str, str]]) -> End:
     end = {"outcome": outcome, "metadata": {}, **members_of(form, headers, keep=True)}
-    if "result" in end:
-        end["result"] = loaded(end["result"])
     if isinstance(end.get("result"), bytes):
         end.update(result=base64.b64encode(end["result"]).decode(), result_encoding="base64")
         end["metadata"]["content_type"] = "application/octet-stream"

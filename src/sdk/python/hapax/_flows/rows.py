@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from importlib import resources
 from typing import Any, Final
 
+from .._forms import loaded
 from .._text import message
 from .._transactions.writes import Writes
 from ..errors import Answer, Mismatch
@@ -113,7 +114,7 @@ class Once:
             transaction.execute(limit.format(ms=row.lease_ms, s=max(row.lease_ms // 1000, 1)))
         try:
             review_at_ms = int(time.time() * 1000) + row.keep_ms
-            values = (row.step_key, row.fingerprint, refusal and json.dumps(refusal), row.flow, row.keep_ms, review_at_ms)
+            values = (row.step_key, row.fingerprint, refusal and _text_of(refusal), row.flow, row.keep_ms, review_at_ms)
             transaction.execute(SQL["insert"], values)
         except Exception as error:
             if limit:
@@ -143,7 +144,7 @@ class Once:
 
         if "result_omitted" in end:
             raise _Undo(nothing_happened("its result is too large, or has no stored form: return an id, or give `encode`"))
-        if transaction.execute(SQL["store"], (json.dumps(end), self._row.step_key))[1] != 1:
+        if transaction.execute(SQL["store"], (_text_of(end), self._row.step_key))[1] != 1:
             raise _Undo(nothing_happened("the work has rolled its transaction back"))
         return end
 
@@ -182,3 +183,7 @@ class Once:
             raise BrokenRowError(f"the row {self._row.step_key} of hapax_steps has no outcome, since its work has committed itself")
         end: End = json.loads(outcome)
         return end
+
+
+def _text_of(end: End) -> str:
+    return json.dumps(end, default=loaded)

@@ -40,6 +40,22 @@ def test_a_later_attempt_gets_the_values_that_the_first_one_got():
     assert seen == [(0, b"\xff"), Receipt(Decimal("1.10"))] * 2
 
 
+def test_a_step_is_recorded_as_it_ended_whatever_the_flow_makes_of_its_result():
+    seen, once = [], fails(OSError())
+
+    @pay
+    def flow(key, run):
+        basket = run.step("reserve", lambda _: {"items": ["a", "b"]})
+        seen.append(basket["items"].pop())
+        run.step("charge", lambda _: 1)
+        once()
+
+    with pytest.raises(hapax.InFlight):
+        flow("k")
+    flow("k")
+    assert seen == ["b", "b"]
+
+
 def test_an_empty_answer_of_a_lookup_proves_nothing():
     calls = []
     flow = pay(lambda key, run: run.step("psp", lambda key: calls.append(1 / len(calls)), lookup=lambda key: None, after="0s"))
