@@ -13,6 +13,12 @@ import (
 // unstableInNames matches what the name of a type has of its import path, of its place in a function, and of pointers.
 var unstableInNames = regexp.MustCompile(`[\w.~%/-]*/|·\d+|\*`)
 
+var stableNames byType[string]
+
+func stableName(t reflect.Type) string {
+	return unstableInNames.ReplaceAllString(t.String(), "")
+}
+
 // Describe returns the names of a request's types and the values of its hidden fields, or nil if it is plain JSON data.
 // data is its JSON. counts says which pointers are compared, and leadsThere which ones hold such a part.
 //
@@ -21,10 +27,14 @@ func Describe(request any, data []byte, counts, leadsThere func(pointer string) 
 	defer catch(&err)
 	types := []string{}
 	mayHaveTagged := false
-	s := search{counts: counts, namesFields: true, zeroFields: map[string]bool{}}
+	s := search{counts: counts, namesFields: true}
+	mayHaveNull := bytes.Contains(data, []byte("null"))
+	if mayHaveNull {
+		s.zeroFields = map[string]bool{}
+	}
 	s.onType = func(pointer string, v reflect.Value) {
 		if !isNil(v) && (counts(pointer) || leadsThere(pointer)) {
-			types = append(types, pointer+" "+unstableInNames.ReplaceAllString(v.Type().String(), ""))
+			types = append(types, pointer+" "+stableNames.get(v.Type(), stableName))
 		}
 	}
 	s.skips = func(v reflect.Value) bool {
@@ -37,7 +47,7 @@ func Describe(request any, data []byte, counts, leadsThere func(pointer string) 
 		return nil, err
 	}
 	var document any
-	if bytes.Contains(data, []byte("null")) {
+	if mayHaveNull {
 		if err := Unmarshal(data, &document); err != nil {
 			return nil, err
 		}

@@ -1,6 +1,7 @@
 package exact
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"reflect"
@@ -27,6 +28,9 @@ func isMoreThanJSON(request any) bool {
 }
 
 func isEmptyJSON(data []byte) bool {
+	if len(data) > len("{}") && !bytes.Contains(data, []byte("null")) {
+		return false
+	}
 	var members map[string]json.RawMessage
 	if json.Unmarshal(data, &members) != nil {
 		return string(data) == `""` || string(data) == "[]"

@@ -43,12 +43,13 @@ func Marshal(value any) (data []byte, err error) {
 // Unmarshal is json.Unmarshal, except that a number in an interface becomes a json.Number and so keeps all its digits.
 func Unmarshal(data []byte, target any) (err error) {
 	defer catch(&err)
-	if !json.Valid(data) {
-		return errors.New("it is not JSON")
-	}
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.UseNumber()
-	return decoder.Decode(target)
+	err = decoder.Decode(target)
+	if isWhole := err == nil && decoder.InputOffset() == int64(len(data)); !isWhole && !json.Valid(data) {
+		return errors.New("it is not JSON")
+	}
+	return err
 }
 
 // CheckRoundTrip returns an error unless a T that is read from data has that JSON form again.

@@ -2,7 +2,6 @@ package exact
 
 import (
 	"cmp"
-	"encoding"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -35,7 +34,7 @@ func checkFits(stored any, t reflect.Type) error {
 		}
 		return nil
 	}
-	if has[json.Unmarshaler](t) || has[encoding.TextUnmarshaler](t) { // It may know its older forms.
+	if canUnmarshal(t) { // It may know its older forms.
 		return nil
 	}
 
@@ -67,9 +66,21 @@ func checkFits(stored any, t reflect.Type) error {
 	return nil
 }
 
+// A readableStruct has the fields that encoding/json reads, and the result of checkHidden.
+type readableStruct struct {
+	fields map[string]reflect.Type
+	hidden error
+}
+
+var readableStructs byType[readableStruct]
+
 func checkMembers(members map[string]any, t reflect.Type) error {
-	fields := map[string]reflect.Type{}
-	addReadable(fields, t, map[reflect.Type]bool{})
+	readable := readableStructs.get(t, func(t reflect.Type) readableStruct {
+		fields := map[string]reflect.Type{}
+		addReadable(fields, t, map[reflect.Type]bool{})
+		return readableStruct{fields, checkHidden(t)}
+	})
+	fields := readable.fields
 
 	// The type's own MarshalJSON may add members that need no field, such as a total. Its tags may leave out zeros.
 	written := sync.OnceValue(func() map[string]any {
@@ -105,7 +116,7 @@ func checkMembers(members map[string]any, t reflect.Type) error {
 			return fmt.Errorf("nothing is stored for %q of %v: make an added field a pointer, or tag it omitempty", name, t)
 		}
 	}
-	return checkHidden(t)
+	return readable.hidden
 }
 
 // checkHidden returns an error for an exported number or boolean of a struct that is never stored.

@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 )
 
 // CheckType returns an error if values of t evidently cannot be written as JSON and read back.
@@ -16,7 +15,7 @@ func CheckType(t reflect.Type) error {
 }
 
 func checkType(t reflect.Type, seen map[reflect.Type]bool) error {
-	if seen[t] || canMarshal(t) && (has[json.Unmarshaler](t) || has[encoding.TextUnmarshaler](t)) {
+	if seen[t] || canMarshal(t) && canUnmarshal(t) {
 		return nil
 	}
 	seen[t] = true
@@ -53,22 +52,30 @@ func has[Interface any](t reflect.Type) bool {
 	return reflect.PointerTo(t).Implements(reflect.TypeFor[Interface]())
 }
 
+var marshalers, unmarshalers byType[bool]
+
 func canMarshal(t reflect.Type) bool {
-	return has[json.Marshaler](t) || has[encoding.TextMarshaler](t)
+	return marshalers.get(t, func(t reflect.Type) bool { return has[json.Marshaler](t) || has[encoding.TextMarshaler](t) })
 }
 
-var fieldCache sync.Map // reflect.Type to []reflect.StructField
+func canUnmarshal(t reflect.Type) bool {
+	return unmarshalers.get(t, func(t reflect.Type) bool { return has[json.Unmarshaler](t) || has[encoding.TextUnmarshaler](t) })
+}
+
+type flattened struct {
+	fields []reflect.StructField
+	err    error
+}
+
+var writtenFields byType[flattened]
 
 // fieldsOf returns the fields that encoding/json writes of a struct, or an error if it skips one without being told to.
 func fieldsOf(t reflect.Type) ([]reflect.StructField, error) {
-	if fields, ok := fieldCache.Load(t); ok {
-		return fields.([]reflect.StructField), nil
-	}
-	fields, err := flatten(t, nil, map[string]bool{}, map[reflect.Type]bool{t: true})
-	if err == nil {
-		fieldCache.Store(t, fields)
-	}
-	return fields, err
+	found := writtenFields.get(t, func(t reflect.Type) flattened {
+		fields, err := flatten(t, nil, map[string]bool{}, map[reflect.Type]bool{t: true})
+		return flattened{fields, err}
+	})
+	return found.fields, found.err
 }
 
 func flatten(t reflect.Type, index []int, names map[string]bool, embedded map[reflect.Type]bool) ([]reflect.StructField, error) {

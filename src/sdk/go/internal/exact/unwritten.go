@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -101,7 +102,7 @@ func (s *search) visit(pointer string, v reflect.Value) {
 		s.visit(pointer, v.Elem())
 	case reflect.Slice, reflect.Array:
 		for i := range v.Len() {
-			s.visit(fmt.Sprintf("%s/%d", pointer, i), v.Index(i))
+			s.visit(pointer+"/"+strconv.Itoa(i), v.Index(i))
 		}
 	case reflect.Map:
 		for entry := v.MapRange(); entry.Next(); {
@@ -112,27 +113,46 @@ func (s *search) visit(pointer string, v reflect.Value) {
 	}
 }
 
+// A searchedField is a field with what its tags say.
+type searchedField struct {
+	reflect.StructField
+	step                            string // what it adds to a pointer
+	isTagged, mayBeOmitted, mayHide bool
+}
+
+var searchedFields byType[[]searchedField]
+
+func fieldsToSearch(t reflect.Type) []searchedField {
+	fields := make([]searchedField, t.NumField())
+	for i := range fields {
+		field := t.Field(i)
+		tag := field.Tag.Get("json")
+		fields[i] = searchedField{field, "", tag == "-", strings.Contains(tag, ",omit"), mayHide(field.Type)}
+		if embeddedStruct(field) == nil || tagName(field) != "" {
+			fields[i].step = "/" + pointerEscapes.Replace(cmp.Or(tagName(field), field.Name))
+		}
+	}
+	return fields
+}
+
 func (s *search) visitFields(pointer string, v reflect.Value) {
 	t := v.Type()
-	for i := range t.NumField() {
-		switch field := t.Field(i); {
+	notesTypes := s.namesFields && t.Name() == ""
+	for i, field := range searchedFields.get(t, fieldsToSearch) {
+		switch {
 		case field.Name == "_":
-		case field.Tag.Get("json") == "-":
+		case field.isTagged:
 			own := pointer + "/" + t.Name() + "." + field.Name
 			if field.Tag.Get("hapax") != "-" && s.counts(own) && !s.skips(v.Field(i)) {
 				s.visitTagged(own, t.String()+"."+field.Name, v.Field(i))
 			}
-		default:
-			own := pointer
-			if embeddedStruct(field) == nil || tagName(field) != "" {
-				own += "/" + pointerEscapes.Replace(cmp.Or(tagName(field), field.Name))
-			}
-			mayBeOmitted, isZero := strings.Contains(field.Tag.Get("json"), ",omit"), v.Field(i).IsZero()
-			isOmitted := mayBeOmitted && isZero
-			if s.zeroFields != nil && isZero && !mayBeOmitted && own != pointer {
+		case field.mayHide || notesTypes || s.zeroFields != nil:
+			own, isZero := pointer+field.step, v.Field(i).IsZero()
+			isOmitted := field.mayBeOmitted && isZero
+			if s.zeroFields != nil && isZero && !field.mayBeOmitted && own != pointer {
 				s.zeroFields[own] = true
 			}
-			if s.namesFields && t.Name() == "" && field.Type.Kind() != reflect.Interface && !isOmitted {
+			if notesTypes && field.Type.Kind() != reflect.Interface && !isOmitted {
 				s.noteType(own, v.Field(i))
 			}
 			zeroFields := s.zeroFields

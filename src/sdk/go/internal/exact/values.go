@@ -71,6 +71,9 @@ func checkStruct(v reflect.Value) error {
 
 // marshalerOf returns the method with which encoding/json writes v, or nil.
 func marshalerOf(v reflect.Value) func() ([]byte, error) {
+	if !canMarshal(v.Type()) {
+		return nil
+	}
 	if v.CanAddr() {
 		v = v.Addr()
 	}
