@@ -3,6 +3,7 @@ package hapax.internal;
 import static java.util.Objects.requireNonNull;
 
 import java.time.Duration;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 
 /** Checks of options. Each throws {@link IllegalArgumentException}, or returns its argument. */
@@ -19,6 +20,13 @@ public final class Check {
         }
     }
 
+    /** For a check of each part of a value, which must not build a message each time. */
+    static void that(boolean holds, Supplier<String> otherwise) {
+        if (!holds) {
+            throw new IllegalArgumentException(otherwise.get());
+        }
+    }
+
     public static String operation(String name) {
         that(OPERATION.matcher(name).matches(), "operation is not 1 to 128 of a-z 0-9 . _ -: " + name);
         return name;
@@ -30,7 +38,7 @@ public final class Check {
     }
 
     public static String wellFormed(String what, String text) {
-        that(Text.isWellFormed(requireNonNull(text, what)), what + " has a lone surrogate");
+        that(Text.isWellFormed(requireNonNull(text, what)), () -> what + " has a lone surrogate");
         return text;
     }
 

@@ -1,8 +1,6 @@
 package hapax.internal;
 
-import java.lang.invoke.MethodType;
 import java.lang.reflect.Array;
-import java.lang.reflect.Constructor;
 import java.lang.reflect.ParameterizedType;
 import java.lang.reflect.RecordComponent;
 import java.lang.reflect.Type;
@@ -17,13 +15,15 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /** Rebuilds the results of {@link Encoder}. A tree that does not fit its type is an exception. */
 public final class Decoder {
     private static final Set<Class<?>> OTHERS = Set.of(Object.class, Void.class, Boolean.class, byte[].class);
     private static final Set<Class<?>> CONTAINERS = Set.of(Optional.class, List.class, Collection.class, Set.class);
+    private static final Map<Class<?>, Class<?>> BOXES = Map.of(boolean.class, Boolean.class, byte.class, Byte.class,
+            char.class, Character.class, short.class, Short.class, int.class, Integer.class, long.class, Long.class,
+            float.class, Float.class, double.class, Double.class, void.class, Void.class);
     private static final int TYPES_MAX = 1000;
 
     private Decoder() {}
@@ -33,7 +33,7 @@ public final class Decoder {
         if (type instanceof ParameterizedType generic) {
             return erase(generic.getRawType());
         } else if (type instanceof Class<?> plain) {
-            return plain.isPrimitive() ? MethodType.methodType(plain).wrap().returnType() : plain;
+            return plain.isPrimitive() ? BOXES.get(plain) : plain;
         }
         throw new IllegalArgumentException(type + " is not a concrete type");
     }
@@ -94,7 +94,8 @@ public final class Decoder {
         } else if (Scalars.TEXTS.containsKey(raw)) {
             return Scalars.TEXTS.get(raw).apply((String) tree);
         } else if (Scalars.NUMBERS.containsKey(raw)) { // Also from a string, which is how Python stores a decimal.
-            return Scalars.NUMBERS.get(raw).apply(new BigDecimal(tree.toString()));
+            return Scalars.NUMBERS.get(raw).apply(
+                    tree instanceof Long whole ? BigDecimal.valueOf(whole) : new BigDecimal(tree.toString()));
         } else if (raw.isEnum()) {
             return Stream.of(raw.getEnumConstants()).filter(it -> ((Enum<?>) it).name().equals(tree)).findAny().orElseThrow();
         } else if (raw == byte[].class) {
@@ -133,28 +134,27 @@ public final class Decoder {
     }
 
     private static Set<String> names(Class<?> type) {
-        return Stream.of(type.getRecordComponents()).map(RecordComponent::getName).collect(Collectors.toSet());
+        return Shape.of(type).components.keySet();
     }
 
     private static Object construct(Map<String, Object> members, Type declared) {
         Class<?> type = erase(declared);
         Set<String> names = names(type);
-        boolean isLost = members.keySet().stream().anyMatch(name -> !names.contains(name) && !name.equals(Types.TAG));
-        Check.that(!isLost || members.keySet().containsAll(names), "a component of " + type.getName() + " was renamed");
+        if (!members.keySet().containsAll(names)) {
+            Check.that(members.keySet().stream().allMatch(name -> names.contains(name) || name.equals(Types.TAG)),
+                    "a component of " + type.getName() + " was renamed");
+        }
 
-        List<RecordComponent> components = List.of(type.getRecordComponents());
+        Collection<RecordComponent> components = Shape.of(type).components.values();
         for (RecordComponent component : components) {
             Check.that(!component.getType().isPrimitive() || members.get(component.getName()) != null,
-                    "the stored result lacks " + component.getName() + " of " + type.getName() + ": make it nullable");
+                    () -> "the stored result lacks " + component.getName() + " of " + type.getName() + ": make it nullable");
         }
 
         Object[] arguments = components.stream()
                 .map(it -> value(members.get(it.getName()), Types.within(declared, it.getGenericType()))).toArray();
         try {
-            Class<?>[] parameters = components.stream().map(RecordComponent::getType).toArray(Class<?>[]::new);
-            Constructor<?> canonical = type.getDeclaredConstructor(parameters);
-            canonical.trySetAccessible();
-            return canonical.newInstance(arguments);
+            return Shape.of(type).canonicalConstructor().newInstance(arguments);
         } catch (ReflectiveOperationException e) {
             throw new IllegalArgumentException("cannot construct " + type.getName(), e);
         }

@@ -2,14 +2,11 @@ package hapax.internal;
 
 import java.lang.reflect.Array;
 import java.lang.reflect.Field;
-import java.lang.reflect.Modifier;
-import java.lang.reflect.RecordComponent;
 import java.lang.reflect.Type;
 import java.math.BigDecimal;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
-import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -18,7 +15,6 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.function.UnaryOperator;
-import java.util.stream.Stream;
 
 /**
  * Turns values into JSON trees without losing anything. A value without such a form is an IllegalArgumentException.
@@ -76,14 +72,11 @@ public final class Encoder {
     /** A record of a result, with its name if a reader needs that. */
     private Object typed(Object value, Type declared, int depth) {
         Map<String, Object> fields = fields(value);
-        Type own = Types.variants(declared).stream().filter(it -> Decoder.erase(it) == value.getClass()).findAny()
-                .orElse(value.getClass());
-        var types = new HashMap<Object, Type>();
-        for (RecordComponent component : value.getClass().getRecordComponents()) {
-            types.put(component.getName(), Types.within(own, component.getGenericType()));
-        }
+        Type own = declared == value.getClass() ? declared : Types.variants(declared).stream()
+                .filter(it -> Decoder.erase(it) == value.getClass()).findAny().orElse(value.getClass());
+        var components = Shape.of(value.getClass()).components;
 
-        Map<String, Object> members = members(fields, types::get, depth);
+        Map<String, Object> members = members(fields, name -> Types.within(own, components.get(name).getGenericType()), depth);
         if (Types.isSealed(Decoder.erase(declared))) {
             members.put(Types.TAG, value.getClass().getSimpleName());
         }
@@ -91,8 +84,8 @@ public final class Encoder {
     }
 
     private Object scalar(Object value) {
-        if (value instanceof Double || value instanceof Float) {
-            Check.that(Double.isFinite(((Number) value).doubleValue()), value + " has no JSON form");
+        if ((value instanceof Double || value instanceof Float) && !Double.isFinite(((Number) value).doubleValue())) {
+            throw new IllegalArgumentException(value + " has no JSON form");
         }
         if (value instanceof Number) {
             return isRequest && value instanceof BigDecimal decimal ? decimal.stripTrailingZeros() : value;
@@ -122,28 +115,21 @@ public final class Encoder {
 
     private Map<String, Object> fields(Object value) {
         Class<?> type = value.getClass();
-        String noForm = type.getName() + " has no JSON form";
-        boolean isData = !isOfPlatform(type) && !type.isSynthetic() && !type.isAnonymousClass() && !Lazy.includes(type);
-        Check.that(type.isRecord() || (isRequest && isData), noForm);
-        var fields = new LinkedHashMap<String, Object>();
-        for (Class<?> owner = type; owner != null; owner = owner.getSuperclass()) {
-            for (Field field : owner.getDeclaredFields()) {
-                if (!Modifier.isStatic(field.getModifiers())) {
-                    Check.that(!Modifier.isTransient(field.getModifiers()) && !fields.containsKey(field.getName()),
-                            noForm + ": its field " + field.getName() + " is transient or hidden");
-                    fields.put(field.getName(), read(field, value));
-                }
-            }
+        if (!(value instanceof Record)) {
+            boolean isData = !isOfPlatform(type) && !type.isSynthetic() && !type.isAnonymousClass() && !Lazy.includes(type);
+            Check.that(isRequest && isData, () -> type.getName() + " has no JSON form");
         }
-        if (isRequest && isTagged(type)) {
+        Shape shape = Shape.of(type);
+        var fields = new LinkedHashMap<String, Object>();
+        for (Field field : shape.fields) {
+            Check.that(field != shape.unwritable,
+                    () -> type.getName() + " has no JSON form: its field " + field.getName() + " is transient or hidden");
+            fields.put(field.getName(), read(field, value));
+        }
+        if (isRequest && shape.isTagged) {
             fields.put(Types.TAG, type.getSimpleName());
         }
         return fields;
-    }
-
-    /** Credit(10) and Debit(10) of one interface are different requests. */
-    static boolean isTagged(Class<?> type) {
-        return !(isOfPlatform(type.getSuperclass()) && Stream.of(type.getInterfaces()).allMatch(Encoder::isOfPlatform));
     }
 
     static Object read(Field field, Object owner) {

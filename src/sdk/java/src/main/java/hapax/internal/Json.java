@@ -71,9 +71,18 @@ public final class Json {
         }
     }
 
+    /** Whether a string has the character as it is, whatever is beside it. */
+    static boolean isPlain(char c) {
+        return c >= ' ' && c != '"' && c != '\\' && !Character.isSurrogate(c);
+    }
+
     private static void quote(String text, StringBuilder out) {
-        out.append('"');
-        for (int at = 0; at < text.length();) {
+        int at = 0;
+        while (at < text.length() && isPlain(text.charAt(at))) {
+            at++;
+        }
+        out.append('"').append(text.substring(0, at));
+        while (at < text.length()) {
             int point = text.codePointAt(at);
             at += Character.charCount(point);
             if (point == '"' || point == '\\') {

@@ -7,12 +7,11 @@ import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 
 /** A strict parser of one document (RFC 8259). */
 final class JsonParser {
-    private static final Pattern NUMBER = Pattern.compile("-?(?:0|[1-9][0-9]*)((?:\\.[0-9]+)?(?:[eE][+-]?[0-9]+)?)");
+    /** A long holds every whole number of so many characters. */
+    private static final int LONG_DIGITS = 18;
 
     private final String text;
     private int at;
@@ -30,26 +29,30 @@ final class JsonParser {
 
     private Object value(int depth) {
         Check.that(depth <= Json.DEPTH_MAX, "the JSON is nested too deeply");
-        if (take("\"")) {
-            return string();
-        } else if (take("{")) {
-            return object(depth);
-        } else if (take("[")) {
-            return array(depth);
-        } else if (take("true")) {
-            return true;
-        } else if (take("false")) {
-            return false;
-        }
-        return take("null") ? null : number();
+        skipSpace();
+        return switch (next()) {
+            case '"' -> string();
+            case '{' -> object(depth);
+            case '[' -> array(depth);
+            case 't' -> literal("rue", true);
+            case 'f' -> literal("alse", false);
+            case 'n' -> literal("ull", null);
+            default -> number(at - 1);
+        };
+    }
+
+    private Boolean literal(String rest, Boolean value) {
+        expect(text.startsWith(rest, at));
+        at += rest.length();
+        return value;
     }
 
     private Map<String, Object> object(int depth) {
         var members = new LinkedHashMap<String, Object>();
-        while (!take("}")) {
-            expect((members.isEmpty() || take(",")) && take("\""));
+        while (!take('}')) {
+            expect((members.isEmpty() || take(',')) && take('"'));
             String name = string();
-            expect(take(":"));
+            expect(take(':'));
             members.put(name, value(depth + 1));
         }
         return members;
@@ -57,15 +60,23 @@ final class JsonParser {
 
     private List<Object> array(int depth) {
         var items = new ArrayList<Object>();
-        while (!take("]")) {
-            expect(items.isEmpty() || take(","));
+        while (!take(']')) {
+            expect(items.isEmpty() || take(','));
             items.add(value(depth + 1));
         }
         return items;
     }
 
     private String string() {
-        var out = new StringBuilder();
+        int from = at;
+        while (at < text.length() && Json.isPlain(text.charAt(at))) {
+            at++;
+        }
+        if (skip('"')) {
+            return text.substring(from, at - 1);
+        }
+
+        var out = new StringBuilder().append(text, from, at);
         for (char c = next(); c != '"'; c = next()) {
             expect(c >= ' ');
             out.append(c == '\\' ? escaped() : c);
@@ -85,15 +96,38 @@ final class JsonParser {
         return "\"\\/\b\f\n\r\t".charAt(index);
     }
 
-    private Number number() {
-        Matcher number = NUMBER.matcher(text).region(at, text.length());
-        expect(number.lookingAt());
-        at = number.end();
-        if (!number.group(1).isEmpty()) {
-            return new BigDecimal(number.group());
+    private Number number(int from) {
+        at = from;
+        skip('-');
+        if (!skip('0')) {
+            digits();
         }
-        var whole = new BigInteger(number.group());
+        int wholeEnd = at;
+        if (skip('.')) {
+            digits();
+        }
+        if (skip('e') || skip('E')) {
+            if (!skip('+')) {
+                skip('-');
+            }
+            digits();
+        }
+
+        if (at > wholeEnd) {
+            return new BigDecimal(text.substring(from, at));
+        } else if (at - from <= LONG_DIGITS) {
+            return Long.parseLong(text, from, at, 10);
+        }
+        var whole = new BigInteger(text.substring(from, at));
         return whole.bitLength() < Long.SIZE ? Long.valueOf(whole.longValue()) : whole;
+    }
+
+    private void digits() {
+        int from = at;
+        while (at < text.length() && text.charAt(at) >= '0' && text.charAt(at) <= '9') {
+            at++;
+        }
+        expect(at > from);
     }
 
     private char next() {
@@ -101,17 +135,21 @@ final class JsonParser {
         return text.charAt(at++);
     }
 
-    private boolean take(String token) {
+    private boolean take(char token) {
         skipSpace();
-        boolean found = text.startsWith(token, at);
+        return skip(token);
+    }
+
+    private boolean skip(char c) {
+        boolean found = at < text.length() && text.charAt(at) == c;
         if (found) {
-            at += token.length();
+            at++;
         }
         return found;
     }
 
     private void skipSpace() {
-        while (at < text.length() && " \t\r\n".indexOf(text.charAt(at)) >= 0) {
+        while (at < text.length() && text.charAt(at) <= ' ' && " \t\r\n".indexOf(text.charAt(at)) >= 0) {
             at++;
         }
     }

@@ -1,6 +1,6 @@
 package hapax.internal;
 
-import java.lang.reflect.Modifier;
+import java.lang.reflect.Field;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
@@ -35,10 +35,12 @@ public final class Lazy {
             "io.reactivex.rxjava3.core.CompletableSource", "io.reactivex.rxjava3.core.MaybeSource",
             "io.reactivex.rxjava3.core.ObservableSource", "io.reactivex.rxjava3.core.SingleSource",
             "io.smallrye.mutiny.Uni", "kotlinx.coroutines.Deferred", "kotlinx.coroutines.flow.Flow");
-    private static final ClassValue<Boolean> IS_NAMED = new ClassValue<>() {
+    private static final ClassValue<Boolean> IS_LAZY = new ClassValue<>() {
         @Override
         protected Boolean computeValue(Class<?> type) {
-            return NAMES.stream().anyMatch(name -> inherits(type, name));
+            return !Enum.class.isAssignableFrom(type) && (type.isSynthetic()
+                    || TYPES.stream().anyMatch(it -> it.isAssignableFrom(type))
+                    || NAMES.stream().anyMatch(it -> inherits(type, it)));
         }
     };
 
@@ -54,8 +56,7 @@ public final class Lazy {
     private Lazy() {}
 
     public static boolean includes(Class<?> type) {
-        return !Enum.class.isAssignableFrom(type) && (type.isSynthetic() || TYPES.stream().anyMatch(it -> it.isAssignableFrom(type))
-                || IS_NAMED.get(type));
+        return IS_LAZY.get(type);
     }
 
     /** {@code instanceof} for a type that need not be on the class path. */
@@ -119,8 +120,7 @@ public final class Lazy {
         } else if (value instanceof Optional<?> optional) {
             return optional.stream().toList();
         } else if (value instanceof Record) {
-            return Stream.of(value.getClass().getDeclaredFields())
-                    .filter(field -> !Modifier.isStatic(field.getModifiers()) && field.trySetAccessible())
+            return Shape.of(value.getClass()).fields.stream().filter(Field::trySetAccessible)
                     .map(field -> Encoder.read(field, value)).toList();
         }
         return List.of();

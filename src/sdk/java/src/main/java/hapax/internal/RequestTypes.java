@@ -15,7 +15,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
-import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
@@ -31,6 +30,12 @@ public final class RequestTypes {
 
     private static final List<String> JSON_TREES =
             List.of("com.fasterxml.jackson.databind.JsonNode", "tools.jackson.databind.JsonNode");
+    private static final ClassValue<Boolean> IS_JSON_TREE = new ClassValue<>() {
+        @Override
+        protected Boolean computeValue(Class<?> type) {
+            return JSON_TREES.stream().anyMatch(name -> Lazy.inherits(type, name));
+        }
+    };
 
     /** A fact about the value at a JSON pointer of the request. */
     private record Fact(String pointer, String text) {}
@@ -43,8 +48,8 @@ public final class RequestTypes {
     /** All other members that are null, such as those of a map. */
     private final List<Fact> meantNulls = new ArrayList<>();
 
-    /** The members that the objects of the application's classes have, by pointer. A variant of a type has none here. */
-    private final Map<String, Set<String>> members = new HashMap<>();
+    /** The fields that the objects of the application's classes have, by pointer. A variant of a type has none here. */
+    private final Map<String, List<Field>> members = new HashMap<>();
 
     /** {@code sent} is the request as the codec has written it. */
     public RequestTypes(Object request, Object sent) {
@@ -73,7 +78,11 @@ public final class RequestTypes {
         if (json instanceof List<?> items) {
             IntStream.range(0, items.size()).forEach(i -> findNulls(items.get(i), pointer + "/" + i));
         } else if (json instanceof Map<?, ?> object) {
-            object.forEach((name, value) -> findNulls(value, below(pointer, name.toString())));
+            object.forEach((name, value) -> {
+                if (!isLeaf(value)) {
+                    findNulls(value, below(pointer, name.toString()));
+                }
+            });
         } else if (json == null && !nullFields.contains(pointer)) {
             meantNulls.add(new Fact(pointer, "null"));
         }
@@ -82,11 +91,11 @@ public final class RequestTypes {
     /** Whether the pointer names a field that a class of the request lacks. */
     public boolean canNeverHave(String pointer) {
         return members.entrySet().stream().anyMatch(owner -> pointer.startsWith(owner.getKey() + "/")
-                && owner.getValue().stream().noneMatch(member -> isWithin(pointer, member)));
+                && owner.getValue().stream().noneMatch(field -> isWithin(pointer, below(owner.getKey(), field.getName()))));
     }
 
     private static boolean isWithin(String pointer, String outer) {
-        return pointer.equals(outer) || pointer.startsWith(outer + "/");
+        return pointer.startsWith(outer) && (pointer.length() == outer.length() || pointer.charAt(outer.length()) == '/');
     }
 
     private static boolean hasStandardForm(Object request, Object sent) {
@@ -102,8 +111,7 @@ public final class RequestTypes {
     }
 
     private static boolean isJsonTree(Object value) {
-        return value != null && !Encoder.isOfPlatform(value.getClass())
-                && JSON_TREES.stream().anyMatch(name -> Lazy.inherits(value.getClass(), name));
+        return value != null && IS_JSON_TREE.get(value.getClass());
     }
 
     private static boolean isPlain(Object value) {
@@ -137,16 +145,18 @@ public final class RequestTypes {
 
     private void visitObject(Object value, String pointer) {
         facts.add(new Fact(pointer, value.getClass().getName()));
-        List<Field> fields = ownFields(value.getClass());
-        for (Field field : fields) {
+        Shape shape = Shape.of(value.getClass());
+        for (Field field : shape.ownFields) {
             Object content = Encoder.read(field, value);
             if (content == null || Optional.empty().equals(content)) {
                 nullFields.add(below(pointer, field.getName()));
             }
-            visit(content, below(pointer, field.getName()));
+            if (!isLeaf(content)) {
+                visit(content, below(pointer, field.getName()));
+            }
         }
-        if (!Encoder.isTagged(value.getClass())) {
-            members.put(pointer, fields.stream().map(field -> below(pointer, field.getName())).collect(Collectors.toSet()));
+        if (!shape.isTagged) {
+            members.put(pointer, shape.ownFields);
         }
     }
 
@@ -162,7 +172,7 @@ public final class RequestTypes {
         }
 
         facts.add(new Fact(pointer, type.getName()));
-        for (Field field : ownFields(type)) {
+        for (Field field : Shape.of(type).ownFields) {
             boolean isNoData = field.isSynthetic() || Modifier.isTransient(field.getModifiers());
             Object value = isNoData ? null : Encoder.read(field, container);
             if (value != null) {
@@ -171,9 +181,9 @@ public final class RequestTypes {
         }
     }
 
-    private static List<Field> ownFields(Class<?> type) {
-        return Stream.<Class<?>>iterate(type, it -> !Encoder.isOfPlatform(it), Class::getSuperclass)
-                .flatMap(it -> Stream.of(it.getDeclaredFields())).filter(it -> !Modifier.isStatic(it.getModifiers())).toList();
+    /** Whether there is nothing to say about it, so that it needs no pointer. */
+    private static boolean isLeaf(Object value) {
+        return value instanceof String || value instanceof Boolean || value instanceof Integer || value instanceof Long;
     }
 
     private static String name(Object key) {

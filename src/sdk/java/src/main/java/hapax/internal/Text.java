@@ -14,7 +14,12 @@ public final class Text {
 
     /** False if the text has a lone surrogate, which {@link String#getBytes} silently turns into a question mark. */
     public static boolean isWellFormed(String text) {
-        return text.codePoints().noneMatch(point -> Character.getType(point) == Character.SURROGATE);
+        for (int at = 0; at < text.length(); at++) {
+            if (Character.isSurrogate(text.charAt(at)) && Character.isBmpCodePoint(text.codePointAt(at++))) {
+                return false;
+            }
+        }
+        return true;
     }
 
     /** Any message as well-formed text of at most {@code bytesMax} bytes, so that a node cannot refuse it. */
