@@ -105,7 +105,7 @@ impl Console {
             }
             inbox.borrow_mut().is_reading = false;
         };
-        stream::poll_fn(|cx| to_read.poll_recv(cx)).for_each_concurrent(TABS_MAX, |it| read(it)).await;
+        stream::poll_fn(|cx| to_read.poll_recv(cx)).for_each_concurrent(TABS_MAX, read).await;
     }
 
     /// What the user may see.
