@@ -111,6 +111,6 @@ mod tests {
         for one in Peer::ALL {
             assert_eq!(peer(one.name()), Ok(one));
         }
-        assert!(peer("memcached").unwrap_err().contains("redis-everysec, valkey, postgres"));
+        assert!(peer("memcached").unwrap_err().contains("redis-everysec, valkey, valkey-apart, postgres"));
     }
 }

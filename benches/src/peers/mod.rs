@@ -87,19 +87,22 @@ pub enum Peer {
     RedisEverySecond,
     /// Three nodes of Valkey, which answer a write when two have synced it.
     Valkey,
+    /// The same, with a connection for each caller.
+    ValkeyApart,
     /// PostgreSQL.
     Postgres,
 }
 
 impl Peer {
     /// All, in the order of a round.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::Hapax,
         Self::HapaxOne,
         Self::HapaxHttp,
         Self::Redis,
         Self::RedisEverySecond,
         Self::Valkey,
+        Self::ValkeyApart,
         Self::Postgres,
     ];
 
@@ -113,6 +116,7 @@ impl Peer {
             Self::Redis => "redis",
             Self::RedisEverySecond => "redis-everysec",
             Self::Valkey => "valkey",
+            Self::ValkeyApart => "valkey-apart",
             Self::Postgres => "postgres",
         }
     }
@@ -122,7 +126,7 @@ impl Peer {
     pub fn nodes(self) -> u16 {
         match self {
             Self::HapaxOne | Self::HapaxHttp | Self::Redis | Self::RedisEverySecond | Self::Postgres => 1,
-            Self::Hapax | Self::Valkey => 3,
+            Self::Hapax | Self::Valkey | Self::ValkeyApart => 3,
         }
     }
 
@@ -137,7 +141,7 @@ impl Peer {
         match self {
             Self::Hapax | Self::HapaxOne | Self::HapaxHttp => None,
             Self::Redis | Self::RedisEverySecond => Some((redis_server::PROGRAM, "redis-server")),
-            Self::Valkey => Some((redis_server::VALKEY, "valkey-server")),
+            Self::Valkey | Self::ValkeyApart => Some((redis_server::VALKEY, "valkey-server")),
             Self::Postgres => Some((postgres_server::PROGRAM, "postgresql")),
         }
     }
@@ -244,7 +248,10 @@ async fn start_and_load(peer: Peer, plan: &Plan, dir: &Path, seen: impl FnMut(us
         Peer::RedisEverySecond => {
             load_each(&redis::Redis::start(dir, Sync::EverySecond).await?, plan, seen).await
         }
-        Peer::Valkey => load_each(&redis::Redis::start_replicated(dir).await?, plan, seen).await,
+        Peer::Valkey | Peer::ValkeyApart => {
+            let callers = if peer == Peer::Valkey { redis::CALLERS_A_CONNECTION } else { 1 };
+            load_each(&redis::Redis::start_replicated(dir, callers).await?, plan, seen).await
+        }
         Peer::Postgres => load_each(&postgres::Postgres::start(dir).await?, plan, seen).await,
     }
 }

@@ -1,7 +1,8 @@
 //! Redis, as it is used for this: `SET key caller NX GET PX`, then `SET key result XX PX`. The mark of an
 //! execution is in the value of the first, or a third `SET … XX PX` if it is sent apart.
 //!
-//! With replicas, `WAITAOF` follows each write in the same packet. It waits for the syncs of a majority, as Hapax does.
+//! With replicas, `WAITAOF` follows the waiting writes of a connection in the same packet. It waits for the syncs of a majority, as
+//! Hapax does. A replica reports a sync only when it is asked again, or after a second, so `WAIT` stands before it.
 //!
 //! The complete is not fenced: a caller whose claim ran out overwrites what the next one wrote. A script that compares
 //! first would cost more. The claim's own answer (`GET`) tells what was there; a replay is a plain `GET`.
@@ -14,12 +15,13 @@ use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use hapax_nodes::process::NodeProcess;
 use redis::aio::MultiplexedConnection;
-use redis::{AsyncConnectionConfig, Client, Cmd, FromRedisValue};
+use redis::{AsyncConnectionConfig, Client, Cmd, FromRedisValue, Value};
 use std::path::Path;
+use tokio::sync::{mpsc, oneshot};
 
 /// How many callers share a connection, over which they send without waiting for each other. Fewer connections hold
-/// back 512 callers, and more cost the server at 64.
-const CALLERS_A_CONNECTION: usize = 16;
+/// back 512 callers, and more cost the server at 64. With 64 on a connection, Valkey can leave the end of a packet unread.
+pub(super) const CALLERS_A_CONNECTION: usize = 16;
 /// How long a claim holds, ms; that of Hapax.
 const LEASE_MS: u64 = 30_000;
 /// How long a result is kept, ms; that of Hapax.
@@ -31,17 +33,18 @@ pub(super) struct Redis {
     /// The primary, and then its replicas.
     processes: Vec<NodeProcess>,
     port: u16,
+    callers_a_connection: usize,
 }
 
 impl Redis {
     pub(super) async fn start(dir: &Path, sync: Sync) -> Result<Self> {
         let (mut process, port) = start(dir, sync)?;
         process.until("an answer", READY_WITHIN, async || Ok(connect(port).await.map(drop)?)).await?;
-        Ok(Self { processes: vec![process], port })
+        Ok(Self { processes: vec![process], port, callers_a_connection: CALLERS_A_CONNECTION })
     }
 
     /// Starts a primary with its replicas, and waits until all have synced a write.
-    pub(super) async fn start_replicated(dir: &Path) -> Result<Self> {
+    pub(super) async fn start_replicated(dir: &Path, callers_a_connection: usize) -> Result<Self> {
         let (primary, port) = start_valkey(&dir.join("primary"), None)?;
         let mut processes = vec![primary];
         for number in 0..REPLICAS {
@@ -56,7 +59,7 @@ impl Redis {
             Ok(())
         };
         processes[0].until("its replicas", READY_WITHIN, have_synced).await?;
-        Ok(Self { processes, port })
+        Ok(Self { processes, port, callers_a_connection })
     }
 }
 
@@ -68,14 +71,15 @@ impl Target for Redis {
     }
 
     async fn connect(&self, workers: usize) -> Result<Vec<Connection>> {
-        let is_replicated = self.processes.len() > 1;
-        // `WAITAOF` holds up all that follows it on its connection.
-        let count = if is_replicated { workers } else { workers.div_ceil(CALLERS_A_CONNECTION) };
-
         let mut all = Vec::new();
-        for _ in 0..count {
+        for _ in 0..workers.div_ceil(self.callers_a_connection) {
             let connection = connect(self.port).await.context("cannot connect to Redis")?;
-            all.push(Connection { connection, is_replicated });
+            let replicated = (self.processes.len() > 1).then(|| {
+                let (sender, writes) = mpsc::unbounded_channel();
+                tokio::spawn(replicate(connection.clone(), writes));
+                sender
+            });
+            all.push(Connection { connection, replicated });
         }
         Ok(all)
     }
@@ -93,10 +97,39 @@ async fn connect(port: u16) -> redis::RedisResult<MultiplexedConnection> {
     Ok(connection)
 }
 
+/// A command, and who waits for its answer.
+type Write = (Cmd, oneshot::Sender<Result<Value, String>>);
+
+/// `WAITAOF` holds up all that follows it on its connection, so one serves all writes that have come meanwhile.
+async fn replicate(mut connection: MultiplexedConnection, mut writes: mpsc::UnboundedReceiver<Write>) {
+    let mut waiting = Vec::new();
+    while writes.recv_many(&mut waiting, CALLERS_A_CONNECTION).await > 0 {
+        let (commands, callers): (Vec<_>, Vec<_>) = waiting.drain(..).unzip();
+        let answers = write_to_majority(&mut connection, commands).await;
+        for (at, caller) in callers.into_iter().enumerate() {
+            drop(caller.send(answers.as_ref().map(|all| all[at].clone()).map_err(ToString::to_string)));
+        }
+    }
+}
+
+async fn write_to_majority(connection: &mut MultiplexedConnection, commands: Vec<Cmd>) -> Result<Vec<Value>> {
+    let mut packet = redis::pipe();
+    for command in commands {
+        packet.add_command(command);
+    }
+    packet.cmd("WAIT").arg(1).arg(0).ignore().cmd("WAITAOF").arg(1).arg(1).arg(0);
+
+    let mut answers: Vec<Value> = packet.query_async(connection).await?;
+    let synced = <(u32, u32)>::from_redis_value(answers.pop().context("no answer")?)?;
+    ensure!(matches!(synced, (1, 1..)), "primary and replicas that have synced: {synced:?}");
+    Ok(answers)
+}
+
 #[derive(Clone)]
 pub(super) struct Connection {
     connection: MultiplexedConnection,
-    is_replicated: bool,
+    /// Takes the writes, if there are replicas.
+    replicated: Option<mpsc::UnboundedSender<Write>>,
 }
 
 impl Connection {
@@ -105,18 +138,10 @@ impl Connection {
     }
 
     async fn write<T: FromRedisValue>(&self, command: Cmd) -> Result<T, Failure> {
-        if !self.is_replicated {
-            return self.ask(&command).await;
-        }
-
-        let mut both = redis::pipe();
-        both.add_command(command).cmd("WAITAOF").arg(1).arg(1).arg(0);
-        let (answer, synced): (T, (u32, u32)) =
-            within(both.query_async(&mut self.connection.clone())).await?;
-        match synced {
-            (1, 1..) => Ok(answer),
-            _ => Err(Failure::new("unsynced", format!("primary and replicas that have synced: {synced:?}"))),
-        }
+        let Some(replicated) = &self.replicated else { return self.ask(&command).await };
+        let (caller, answer) = oneshot::channel();
+        drop(replicated.send((command, caller)));
+        within(async { anyhow::Ok(T::from_redis_value(answer.await?.map_err(anyhow::Error::msg)?)?) }).await
     }
 
     /// Returns what the key held, unless it was free.

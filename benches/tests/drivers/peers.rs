@@ -32,7 +32,7 @@ fn plan(peers: Vec<Peer>) -> Plan {
 /// Claims at once, too: each peer must grant a key to one.
 #[tokio::test(flavor = "multi_thread")]
 async fn peers_that_are_here_answer_rightly_and_the_others_are_told() {
-    let peers = vec![Peer::Redis, Peer::RedisEverySecond, Peer::Valkey, Peer::Postgres];
+    let peers = vec![Peer::Redis, Peer::RedisEverySecond, Peer::Valkey, Peer::ValkeyApart, Peer::Postgres];
     let missing: Vec<_> = peers.iter().filter_map(|peer| peer.missing()).collect();
     let (present, mut told) = (peers.len() - missing.len(), Vec::new());
     let measured = run(&plan(peers), |line| told.push(line.to_owned())).await;
