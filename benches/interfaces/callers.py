@@ -7,9 +7,10 @@ import time
 import uuid
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
 from typing import Any
 
-from python_stores import STORES, Load, Order, hapax_async, runs
+from python_stores import STORES, Line, Load, Order, TypedOrder, hapax_async, runs
 
 
 class Tally:
@@ -18,13 +19,18 @@ class Tally:
     def __init__(self, load: Load) -> None:
         self._lines = [{"sku": f"sku-{n:05}", "title": f"Article number {n}", "quantity": 1 + n % 5, "cents": 199 + n,
                         "taxed": n % 3 > 0} for n in range(load.lines)]
+        self._typed = [Line(f"sku-{n:05}", f"Article number {n}", 1 + n % 5, Decimal(199 + n) / 100, n % 3 > 0)
+                       for n in range(load.lines)]
+        self._is_typed = load.is_typed
         self._seconds, self._from = load.seconds, time.perf_counter() + load.warm_up
         self._times: list[tuple[float, float]] = []
         self.made: list[Order] = []
 
     def orders(self) -> Iterator[Order]:
         while time.perf_counter() < self._from + self._seconds:
-            yield {"order": str(uuid.uuid4()), "amount": 1234, "currency": "EUR", "lines": self._lines}
+            key = str(uuid.uuid4())
+            yield (TypedOrder(key, Decimal("12.34"), "EUR", self._typed) if self._is_typed
+                   else {"order": key, "amount": 1234, "currency": "EUR", "lines": self._lines})
 
     def ended(self, order: Order, result: Order) -> None:
         check(order, result)

@@ -12,11 +12,26 @@ async function work(order) {
   return order;
 }
 
+async function inSteps(order, step) {
+  for (let n = 0; n < load.steps; n++) await step(`step-${n}`, () => work(order));
+  return order;
+}
+
 const STORES = {
   async Hapax() {
-    const { Client } = await import(`${load.sdk}/index.js`);
+    const { Client, flow } = await import(`${load.sdk}/index.js`);
     const client = new Client({ nodes: load.address });
+    if (load.steps) return flow("payments.charge", { key: (order) => order.order, client }, (run, order) => inSteps(order, run.step.bind(run)));
     return async (order) => (await client.execute("payments.charge", order.order, order, () => work(order))).value;
+  },
+
+  /** It does not compare the request. */
+  async DBOS() {
+    const { DBOS } = await import("@dbos-inc/dbos-sdk");
+    DBOS.setConfig({ name: "shop", systemDatabaseUrl: load.address, systemDatabaseSchemaName: "of_node", runAdminServer: false, logLevel: "error" });
+    const place = DBOS.registerWorkflow((order) => inSteps(order, (name, step) => DBOS.runStep(step, { name })), { name: "place" });
+    await DBOS.launch();
+    return (order) => DBOS.withNextWorkflowID(order.order, () => place(order));
   },
 
   /** It does not compare the request: with `payloadValidationJmesPath`, its cache refuses every replay. */
@@ -52,5 +67,5 @@ await Promise.all(Array.from({ length: load.callers }, async () => {
 const [{ user, system }, ms] = [process.cpuUsage(began.used), performance.now() - began.at];
 
 await call(first);
-assert.equal(runs, made, "the runs of the work, and the keys");
+assert.equal(runs, made * Math.max(load.steps, 1), "the runs of the work, and the keys");
 process.stdout.write(`${JSON.stringify({ rate: 1000 * counted / ms, processor_us: (user + system) / counted })}\n`, () => process.exit());

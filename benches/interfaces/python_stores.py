@@ -3,10 +3,12 @@
 import warnings
 from collections.abc import Callable
 from dataclasses import dataclass
+from decimal import Decimal
 from importlib import import_module
 from typing import Any
 
-Order = dict[str, Any]
+#: A dict, or a `TypedOrder`.
+Order = Any
 OPERATION = "payments.charge"
 
 #: The key of each run of the work.
@@ -20,6 +22,7 @@ class Load:
     lines: int
     steps: int
     is_async: bool
+    is_typed: bool
     store: str
     address: str
     sdk: str
@@ -27,8 +30,33 @@ class Load:
     warm_up: float
 
 
+@dataclass
+class Line:
+    sku: str
+    title: str
+    quantity: int
+    price: Decimal
+    taxed: bool
+
+
+@dataclass
+class TypedOrder:
+    order: str
+    amount: Decimal
+    currency: str
+    lines: list[Line]
+
+    def __getitem__(self, name: str) -> Any:
+        return getattr(self, name)
+
+
 def work(order: Order) -> Order:
     runs.append(order["order"])
+    return order
+
+
+def typed_work(order: TypedOrder) -> TypedOrder:
+    runs.append(order.order)
     return order
 
 
@@ -36,7 +64,8 @@ def hapax(load: Load) -> Any:
     package = import_module("hapax")
     client = package.Client(load.address)
     if not load.steps:
-        return lambda order: client.execute(OPERATION, order["order"], order, lambda _: work(order)).value
+        protect = package.idempotent(OPERATION, key=lambda order: order["order"], request=lambda order: order, client=client)
+        return protect(typed_work if load.is_typed else work)
 
     def place(run: Any, order: Order) -> Order:
         for step in range(load.steps):
@@ -64,7 +93,9 @@ def powertools(load: Load) -> Any:
     store = import_module(f"{package.__name__}.persistence.cache").CachePersistenceLayer(url=load.address)
     config = package.IdempotencyConfig(event_key_jmespath="order", payload_validation_jmespath="@")
     warnings.simplefilter("ignore")  # Outside of Lambda, each call warns that it has no deadline.
-    charge = package.idempotent_function(work, data_keyword_argument="order", config=config, persistence_store=store)
+    serializer = import_module(f"{package.__name__}.serialization.dataclass").DataclassSerializer if load.is_typed else None
+    charge = package.idempotent_function(typed_work if load.is_typed else work, data_keyword_argument="order", config=config,
+                                         persistence_store=store, output_serializer=serializer)
     return lambda order: charge(order=order)
 
 
