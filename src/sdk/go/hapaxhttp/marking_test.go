@@ -11,7 +11,7 @@ import (
 	"hapax/internal/wire"
 )
 
-// marking returns a handler whose client has had a grant, and the verbs since then. Its response is the state of the mark.
+// marking returns a handler, its client and the verbs that it has sent. Its response is the state of the mark.
 func marking(t *testing.T, handle func(*testkit.Call) *testkit.Answer, opts ...Option) (http.Handler, *hapax.Client, func() []string) {
 	relay := testkit.NewRelay(t, func(call *testkit.Call) *testkit.Answer {
 		if call.Verb == "release" { // This time ends the repetition, which would outlive the test.
@@ -28,10 +28,7 @@ func marking(t *testing.T, handle func(*testkit.Call) *testkit.Answer, opts ...O
 			w.Write([]byte("marked"))
 		}
 	}, opts...)
-
-	post(handler, "/", "", "Idempotency-Key", "first")
-	before := len(relay.Calls())
-	return handler, c, func() []string { return relay.Verbs()[before:] }
+	return handler, c, relay.Verbs
 }
 
 func TestARequestIsTwoCalls(t *testing.T) {
@@ -54,27 +51,27 @@ func TestADeliveryThatMayRunAgainIsNotMarked(t *testing.T) {
 }
 
 func TestEveryClaimSaysWhetherItMarks(t *testing.T) {
-	marks := make(chan any, 3)
+	marks := make(chan any, 2)
 	handler, _, _ := marking(t, func(call *testkit.Call) *testkit.Answer {
 		if call.Verb == "claim" {
 			marks <- call.Body["mark"]
 		}
-		if call.Verb == "claim" && call.Number == 2 {
+		if call.Verb == "claim" && call.Number == 1 {
 			return testkit.Problem(http.StatusConflict, "in_flight", true)
 		}
 		return call.Forward()
 	})
 	testkit.Equal(t, post(handler, "/", "").Body.String(), "marked")
-	testkit.Equal(t, []any{<-marks, <-marks, <-marks}, []any{false, true, false})
+	testkit.Equal(t, []any{<-marks, <-marks}, []any{true, false})
 }
 
 // losing loses the answer to the first claim with the mark, and answers its copy with this reply.
 func losing(status int, reply string) func(*testkit.Call) *testkit.Answer {
 	return func(call *testkit.Call) *testkit.Answer {
-		if call.Verb == "claim" && call.Number == 3 {
+		if call.Verb == "claim" && call.Number == 2 {
 			return testkit.Problem(status, reply, true)
 		}
-		if answer := call.Forward(); call.Verb != "claim" || call.Number != 2 {
+		if answer := call.Forward(); call.Verb != "claim" || call.Number != 1 {
 			return answer
 		}
 		return nil
@@ -112,9 +109,7 @@ func TestTheKeyOfAnUnprotectedRunIsNotReleased(t *testing.T) {
 			c := testkit.Client(t, hapax.Config{Tenant: tenant, Nodes: []string{relay.URL}})
 			count := func(http.ResponseWriter, *http.Request) { runs++ }
 			handler := protect(c, count, PassWhenUnavailable(true))
-			post(handler, "/", "", "Idempotency-Key", "first")
 
-			runs = 0
 			isMute.Store(true)
 			testkit.Equal(t, post(handler, "/", body).Code, http.StatusOK)
 			testkit.Is(t, c.Shutdown(bg), nil)

@@ -347,7 +347,8 @@ func TestOnlyAnOutageLetsARequestPass(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := testkit.Client(t, hapax.Config{Nodes: []string{test.node}})
-			got := post(protect(c, echo, PassWhenUnavailable(true)), "/", "ran").Body.String()
+			markedApart := "ran" + strings.Repeat(" ", maxMarkingBody)
+			got := post(protect(c, echo, PassWhenUnavailable(true)), "/", markedApart).Body.String()
 			if !strings.Contains(got, test.want) {
 				t.Errorf("got %s, want %s", got, test.want)
 			}

@@ -42,8 +42,6 @@ class Marks:
     def __init__(self, timeout: float) -> None:
         self._refused_until = float("-inf")
         self._give_ups = GiveUps(timeout)
-        #: Whether the node of the last grant to a middleware takes the mark in such a claim.
-        self.are_taken_from_middleware = False
 
     @property
     def give_ups(self) -> GiveUps:

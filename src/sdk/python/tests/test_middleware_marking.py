@@ -18,7 +18,7 @@ def losing(status, reply):
 
 
 class Marking(unittest.TestCase):
-    def serve_after_a_grant(self, treat=Request.forward, **options):
+    def serve(self, treat=Request.forward, **options):
         def relay(request):
             if request.verb != "http/release":
                 return treat(request)
@@ -33,9 +33,6 @@ class Marking(unittest.TestCase):
         self.proxy, self.marks, self.operation = Proxy(self, relay), [], options.get("operation", "http")
         self.client = hapax.Client(self.proxy.url)
         self.app = IdempotencyMiddleware(app, client=self.client, caller=hapax.ONE_CALLER, **options)
-        self.post()
-        self.proxy.requests.clear()
-        self.marks.clear()
 
     def post(self, body=b""):
         self.key, statuses = str(uuid.uuid4()), []
@@ -55,31 +52,23 @@ class Marking(unittest.TestCase):
         return [it.verb + ("+mark" if it.body.get("mark") else "") for it in self.proxy.requests]
 
     def test_a_request_is_two_calls_unless_it_is_large(self):
-        self.serve_after_a_grant()
+        self.serve()
         self.assertEqual((self.post(), self.post(b"x" * 20_000), self.marks), (200, 200, [True, True]))
         self.assertEqual(self.verbs, ["http/claim+mark", "http/end", "http/claim", "renew+mark", "http/end"])
 
     def test_a_delivery_that_may_run_again_is_not_marked(self):
-        self.serve_after_a_grant(webhook="github", on_failure="retry", operation="hooks", key_from="header:Idempotency-Key",
-                                 verified_by_proxy=True)
+        self.serve(webhook="github", on_failure="retry", operation="hooks", key_from="header:Idempotency-Key",
+                   verified_by_proxy=True)
         self.assertEqual((self.post(), self.marks, self.verbs), (200, [False], ["http/claim", "http/end"]))
         self.assertIs(self.proxy.requests[0].body["mark"], False)
 
-    def test_a_node_that_does_not_offer_it_is_not_asked_for_the_mark(self):
-        def without_offer(request):
-            status, answer = request.forward()
-            return status, {name: it for name, it in answer.items() if name != "takes_mark"}
-
-        self.serve_after_a_grant(without_offer)
-        self.assertEqual((self.post(), self.marks, self.verbs), (200, [True], ["http/claim", "renew+mark", "http/end"]))
-
     def test_a_refused_mark_is_set_apart(self):
-        self.serve_after_a_grant(lambda it: problem(409, "too_late") if "not_after_ms" in it.body else it.forward())
+        self.serve(lambda it: problem(409, "too_late") if "not_after_ms" in it.body else it.forward())
         self.assertEqual((self.post(), self.marks), (200, [True]))
         self.assertEqual(self.verbs, ["http/claim+mark", "http/claim", "renew+mark", "http/end"])
 
     def test_a_lost_grant_is_given_up(self):
-        self.serve_after_a_grant(losing(403, "forbidden"))
+        self.serve(losing(403, "forbidden"))
         with self.assertLogs("hapax"):
             self.assertEqual((self.post(), self.marks), (503, []))
         self.client.close()
@@ -90,13 +79,13 @@ class Marking(unittest.TestCase):
             answer = request.forward()
             return None if "not_after_ms" in request.body else answer
 
-        self.serve_after_a_grant(mute, unavailable="pass")
+        self.serve(mute, unavailable="pass")
         with self.assertLogs("hapax"):
             self.assertEqual((self.post(), self.marks), (200, [True]))
         self.client.close()
         self.assertEqual(set(self.verbs), {"http/claim+mark"})
 
     def test_the_doubt_of_a_lost_grant_is_freed(self):
-        self.serve_after_a_grant(losing(409, "in_doubt"))
+        self.serve(losing(409, "in_doubt"))
         self.assertEqual((self.post(), self.marks), (200, [True]))
         self.client.close()

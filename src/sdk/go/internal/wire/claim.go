@@ -41,7 +41,6 @@ type Claim struct {
 // marks is what the claims of a client share.
 type marks struct {
 	refusedAt  atomic.Pointer[time.Time]
-	inHTTP     atomic.Bool  // the last grant to a middleware said that its node takes the mark
 	givingUp   atomic.Int32 // nonces whose release is not final
 	unreleased pending      // claims that may need a release, until a node has answered one
 }
@@ -80,15 +79,12 @@ func (cl *Claim) Send(ctx context.Context, mark bool, waitUntil time.Time) (*Rep
 		return ended.Reply, ended
 	}
 	cl.granted = err == nil && reply.Name == "granted"
-	if cl.granted && cl.verb == httpClaim {
-		cl.client.marks.inHTTP.Store(reply.TakesMark)
-	}
 	return reply, err
 }
 
 func (cl *Claim) send(ctx context.Context, mark bool, waitUntil time.Time) (*Reply, error) {
 	timeout := cl.timeout
-	if mark && cl.client.marks.mayAsk() && (cl.verb != httpClaim || cl.client.marks.inHTTP.Load()) {
+	if mark && cl.client.marks.mayAsk() {
 		reply, err := cl.sendMarking(ctx)
 		switch {
 		case Is(err, "too_late") && isDefinite(err): // This machine's clock is behind.

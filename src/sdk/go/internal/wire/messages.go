@@ -99,7 +99,6 @@ type Reply struct {
 	Attempt            int    `json:"attempt"`
 	LeaseLeftMS        int64  `json:"lease_left_ms"`
 	Marked             bool   `json:"marked"`
-	TakesMark          bool   `json:"takes_mark"`
 	PriorMark          bool   `json:"prior_mark"`
 	Recovered          bool   `json:"recovered"`
 	Checkpoint         string `json:"checkpoint"`

@@ -40,15 +40,14 @@ class Claimant:
                 return dict(ENDED)
             return answer
         finally:
-            if answer.get("reply") == "granted":
-                self._client._marks.are_taken_from_middleware = answer.get("takes_mark") is True
-            elif self._marking.may_have_grant and not (runs_in_outage and answer.get("outage")):
+            will_run = answer.get("reply") == "granted" or (runs_in_outage and answer.get("outage"))
+            if self._marking.may_have_grant and not will_run:
                 subject = f"{self._members['operation']} in {shown_tenant(self._members['tenant'])}"
                 self._marking.give_up(subject, partial(self._release, self._client._timeout))
 
     def _claim(self, wait_ms: int, mark: bool) -> Answer:
         marks, timeout = self._client._marks, CALL_TIMEOUT_S
-        if mark and not wait_ms and marks.are_taken_from_middleware and marks.are_usable:
+        if mark and not wait_ms and marks.are_usable:
             if answer := self._marking.claim(partial(self._ask, "claim", timeout), timeout):
                 return answer
             timeout = max(self.sent + timeout - now(), 0.001)
