@@ -45,6 +45,8 @@ rules! {
 
     /// A claim with `first_sent` is remembered until it is too old.
     remembers_dated_claims: 4,
+    /// A claim says when the cluster's history, or a route, may have forgotten its key.
+    notes_forgotten_keys: 4,
     /// A holder's outcome is kept although a verdict, a gap or a conflict has ended its claim.
     completes_after_verdict: 4,
     /// An erased doubt stays listed until an outcome or a verdict ends it.

@@ -11,6 +11,7 @@
 //! | [`audit`] | the audit log, and which calls it records |
 //! | [`security`] | a node's certificates, its access table, and the identification of callers |
 //! | [`service`] | the one interface that the ports call |
+//! | `regions` | operators' questions and orders about regions |
 //! | [`ingress`] | the ports: monitoring, the native protocol, the HTTP API |
 //! | [`backup`] | the files of a backup |
 //! | [`node`] | one node: start, storage, stop |

@@ -292,7 +292,9 @@ impl Router {
                 if let (Verb::Claim(claim), Some(trace)) = (&mut command.verb, call.trace) {
                     claim.trace = claim.trace.take().or_else(|| Trace::new(trace.to_string()).ok());
                 }
-                if let (Verb::Claim(claim), 4..) = (&mut command.verb, format) {
+                if let Verb::Claim(claim) = &mut command.verb
+                    && FormatRules::of(format).notes_forgotten_keys()
+                {
                     let forgotten_at = |sent| known.forgotten_at(&command.address, sent, policies);
                     let earlier = claim.first_sent.and_then(forgotten_at);
                     claim.forgotten_at = earlier.into_iter().chain(claim.forgotten_at).min();

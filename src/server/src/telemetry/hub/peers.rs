@@ -1,7 +1,6 @@
 //! Asks the nodes of the map, all at once.
 //!
-//! Contract: asking ends after a short time, whatever a node does, and says of each node without an answer why it has none. A
-//! peer of an earlier protocol is never sent the question.
+//! Contract: asking ends after a short time, whatever a node does, and says of each node without an answer why it has none.
 
 use super::Hub;
 use super::parts::{Ask, quote};
@@ -94,7 +93,7 @@ pub(crate) fn read<T: DeserializeOwned>(report: &Blob) -> Result<T, Absence> {
         .map_err(|error| Absence::Refused(format!("its report is not understood: {error}")))
 }
 
-/// The status of every node of `map`, in its order. Nodes of every protocol have one.
+/// The status of every node of `map`, in its order.
 pub(crate) async fn statuses(node: &Node, map: &Map) -> Vec<Option<NodeStatus>> {
     let asks = map.nodes.iter().map(|it| async move {
         if it.id == node.context().config.node {
