@@ -12,12 +12,14 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import mdformat
+
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
 LINK = re.compile(r"\]\(([^)#\s]+)([^)\s]*)\)")
 FENCED = re.compile(r"(^ *```.*?^ *```$)", re.MULTILINE | re.DOTALL)
 FENCE_OPTIONS = re.compile(r"^(```\w+),\S+$", re.MULTILINE)
-LIST_AFTER_TEXT = re.compile(r"^((?![-*] |\d+\. | |$).+\n)(?=[-*] |1\. )", re.MULTILINE)
+ABOUT_THE_CODE = ("docs/internals/", "docs/ARCHITECTURE.md", "docs/verification.md", "src/", "tests/")
 CODE = re.compile(r"`[^`\n]+`")
 
 
@@ -26,10 +28,17 @@ def in_prose(text: str, change: Callable[[str], str]) -> str:
     return "".join(part if number % 2 else change(part) for number, part in enumerate(FENCED.split(text)))
 
 
-def in_dialect(prose: str) -> str:
-    """Zensical needs an empty line before a list, and would show the backslash of a `\\|` in code."""
-    prose = LIST_AFTER_TEXT.sub(r"\1\n", prose)
-    return CODE.sub(lambda code: code[0].replace(r"\|", "|"), prose)
+def in_dialect(text: str) -> str:
+    """Zensical needs empty lines around blocks and four spaces within a list, and would show the backslash of a `\\|` in code."""
+    text = mdformat.text(text, extensions={"gfm", "mkdocs"}, options={"number": True})
+    return in_prose(text, lambda prose: CODE.sub(lambda code: code[0].replace(r"\|", "|"), prose))
+
+
+def front_matter(source: Path) -> str:
+    """A search finds users' pages before those about the code, and no other file."""
+    if source.suffix != ".md":
+        return "---\nsearch:\n  exclude: true\n---\n"
+    return "---\nsearch:\n  boost: 0.1\n---\n" if str(source.relative_to(ROOT)).startswith(ABOUT_THE_CODE) else ""
 
 
 def place_of(source: Path) -> Path:
@@ -44,7 +53,7 @@ def as_page(source: Path) -> str:
     """The Markdown of a page, of a folder's list, or of a file's text."""
     if source.suffix == ".md":
         return source.read_text()
-    title = f"---\nsearch:\n  exclude: true\n---\n# `{source.relative_to(ROOT)}`\n\n"
+    title = f"# `{source.relative_to(ROOT)}`\n\n"
     if source.is_dir():
         names = sorted(it.name for it in source.iterdir() if not it.name.startswith((".", "__pycache__")))
         return title + "This folder of the repository has:\n\n" + "".join(f"- `{name}`\n" for name in names)
@@ -65,7 +74,7 @@ def stage(pages: Path) -> None:
 
     def convert(source: Path) -> str:
         text = FENCE_OPTIONS.sub(r"\1", as_page(source))
-        return in_prose(text, lambda prose: LINK.sub(lambda link: relink(source, link), in_dialect(prose)))
+        return front_matter(source) + in_dialect(in_prose(text, lambda prose: LINK.sub(lambda link: relink(source, link), prose)))
 
     for source in sources:  # The list grows meanwhile.
         staged = pages / place_of(source)

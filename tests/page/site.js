@@ -27,16 +27,35 @@ after(async () => {
   await rm(dir, { recursive: true, force: true, maxRetries: 3 });
 });
 
-test("a search finds the page of alternatives, and nothing comes from another host", async () => {
-  const tab = await Tab.open(browser, `${base}index.html`);
-  const isOpen = () => tab.page.$(">>> dialog[open] input");
-  await until("the search to open", async () => (await isOpen()) ?? tab.page.click(".md-search"));
-  await tab.page.type(">>> dialog[open] input", "Temporal");
-  await tab.shows(">>> [role=option]", /Alternatives/);
-  assert.deepEqual(tab.requests.filter((url) => !url.startsWith(base)), []);
-});
+const QUESTIONS = {
+  "how to restore a backup": "operating/backup",
+  "protect FastAPI endpoint": "guides/python-frameworks",
+  "when not to use Hapax": "concepts/alternatives",
+  "what happens if my process dies": "concepts/claims",
+  "how long is a key remembered": "concepts/claims",
+  "upgrade a running cluster": "operating/upgrade",
+  "add a node": "operating/cluster",
+  "Stripe webhook": "guides/webhooks",
+  "Kafka consumer": "guides/consumers",
+  "disk is full": "runbooks/disk-full",
+};
 
-test("every diagram is drawn", async () => {
+for (const [question, page] of Object.entries(QUESTIONS)) {
+  test(`a search for "${question}" has ${page} among its first three results, and asks no other host`, async () => {
+    const tab = await Tab.open(browser, `${base}index.html`);
+    const isOpen = () => tab.page.$(">>> dialog[open] input");
+    await until("the search to open", async () => (await isOpen()) ?? tab.page.click(".md-search"));
+    await tab.page.keyboard.sendCharacter(question);
+
+    const links = () => tab.page.$$eval(">>> dialog[open] a[href]", (all) => all.map((it) => it.href));
+    const first = await until("results", async () => (await links()).length > 0 && (await links()).slice(0, 3));
+    assert.ok(first.some((it) => it.startsWith(`${base}${page}.html`)), first.join("\n"));
+    assert.deepEqual(tab.requests.filter((url) => !url.startsWith(base)), []);
+    await tab.page.close();
+  });
+}
+
+test("every diagram is drawn, and can be read on a phone", async () => {
   let total = 0;
   for (const name of (await readdir(site, { recursive: true })).filter((it) => it.endsWith(".html"))) {
     const count = (await readFile(join(site, name), "utf8")).split('<pre class="mermaid">').length - 1;
@@ -44,7 +63,8 @@ test("every diagram is drawn", async () => {
 
     // The theme replaces a diagram's text by a `div` once it has drawn it.
     const tab = await Tab.open(browser, base + name);
-    const drawn = () => tab.page.$$eval("div.mermaid", (all) => all.filter((it) => it.clientHeight > 20).length);
+    await tab.page.setViewport({ width: 390, height: 800 });
+    const drawn = () => tab.page.$$eval("div.mermaid", (all) => all.filter((it) => it.clientHeight > 50).length);
     await until(`the diagrams of ${name}`, async () => (await drawn()) === count);
     assert.deepEqual(tab.complaints, [], name);
     await tab.page.close();
