@@ -53,7 +53,7 @@ phase_sqlx() {
         PYTHON=$venv/bin/python PYTHONPATH=$PWD/src/sdk:$PWD/src/sdk/python python3 -m harness.servers postgresql,mariadb \
         cargo test -q --locked -p hapax-client --all-features --test databases
     stop_dev
-    cargo test -q --locked -p hapax-client --all-features --doc guides::Flows
+    cargo test -q --locked -p hapax-client --all-features --doc guides::Rust
 }
 
 # Gateway, layer and every middleware against the one table of cases.

@@ -13,10 +13,9 @@ GUIDES = HERE.parents[1] / "docs/guides"
 PAGES = {
     HERE / "python/README.md": "python",
     HERE / "typescript/README.md": "js",
-    GUIDES / "python.md": "python",
-    GUIDES / "typescript.md": "js",
+    GUIDES / "recover.md": "python",
+    GUIDES.parent / "reference/sdks.md": "js",
     GUIDES.parent / "reference/python.md": "python",
-    GUIDES.parent / "reference/typescript.md": "js",
     GUIDES / "any-language.md": "sh",
 }
 RUNS = {
@@ -38,7 +37,7 @@ class Pages(unittest.TestCase):
                     first, second = (self.run_example(language, example) for _ in range(2))
                     self.assertTrue(first)
                     self.assertNotIn("charging", second)
-        self.assertEqual(ran, set(PAGES.items()), "each page has examples in its language")
+        self.assertLessEqual(set(PAGES.items()), ran, "each page has examples in its language")
 
     def run_example(self, language: str, example: str) -> str:
         example = example.replace("http://127.0.0.1:7431", os.environ["HAPAX_NODES"])

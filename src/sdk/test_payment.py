@@ -42,10 +42,10 @@ class Payment(unittest.TestCase):
         return done.stdout
 
     def test_the_readme_charges_once(self) -> None:
-        self.save("README.md")
+        self.save("README.md", slice(1))
         self.assertEqual(self.output(), "charging 1234\n{'receipt': 7}\n")
         self.assertEqual(self.output(), "{'receipt': 7}\n")
 
     def test_the_guides_lookup_finds_the_charge_of_a_numbered_order(self) -> None:
-        self.save("docs/guides/python.md", slice(-1, None), LOST_ANSWER)
+        self.save("docs/guides/recover.md", then=LOST_ANSWER)
         self.assertEqual(self.output().splitlines()[-1], "1 completed, 0 released")

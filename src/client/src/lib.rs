@@ -155,8 +155,6 @@ pub fn address(tenant: &str, operation: &str, key: impl Into<Vec<u8>>) -> Result
 /// The examples of the guides are compiled, and run if they need no cluster.
 #[cfg(all(doctest, feature = "testing", feature = "tower"))]
 mod guides {
-    #[doc = include_str!("../../../docs/guides/rust.md")]
-    struct Rust;
     #[doc = include_str!("../../../docs/reference/rust.md")]
     struct Reference;
     #[doc = include_str!("../../../docs/guides/layer.md")]
@@ -164,6 +162,6 @@ mod guides {
     #[doc = include_str!("../../../docs/guides/testing.md")]
     struct Testing;
     #[cfg(feature = "sqlx-postgres")]
-    #[doc = include_str!("../../../docs/guides/rust-flows.md")]
-    struct Flows;
+    #[doc = include_str!("../../../docs/guides/rust.md")]
+    struct Rust;
 }

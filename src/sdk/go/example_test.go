@@ -4,8 +4,12 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"log"
-	"sync"
+	"net/http"
+	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"hapax"
@@ -20,6 +24,7 @@ var (
 	charge func(context.Context, *hapax.Run) (Receipt, error)
 	bank   interface {
 		Find(ctx context.Context, order string) (*Receipt, error)
+		Transfer(ctx context.Context, payout Order) (Receipt, error)
 		RefundPage(ctx context.Context, page int) error
 	}
 	askBank     func(context.Context, hapax.Doubt) (*Receipt, error)
@@ -93,63 +98,100 @@ func ExampleReconcile() {
 	log.Printf("%+v %v", counts, err)
 }
 
-// What the examples of flows take from an application.
+// What the examples of the guide take from an application.
 var (
-	db  *sql.DB
-	psp interface {
+	db       *sql.DB
+	provider interface {
 		Charge(ctx context.Context, order Order, idempotencyKey string) (Receipt, error)
 	}
 	isDeclined func(error) bool
-	insert     func(context.Context, *sql.Tx, Order, Receipt) (int64, error)
-	mail       func(context.Context, Order) error
+	mail       func(context.Context, Order, Receipt) error
+	centsOf    func(*http.Request) int
+	customerOf func(*http.Request) string
 
-	newOrder Order
-	books    *hapax.Database[*sql.Tx]
-	payments *hapax.Flow[Order, Receipt]
+	payout, entry Order
+	books         *hapax.Database[*sql.Tx]
+	pay           *hapax.Flow[Order, Receipt]
 )
 
 type Order struct {
-	ID     string
-	Amount int
+	ID       string
+	Cents    int
+	Customer string
 }
 
-func ExampleNewFlow() {
-	books := hapaxsql.Postgres(db, nil)
-	payments := hapax.NewFlow(client, "payments.charge", func(ctx context.Context, run *hapax.FlowRun, order Order) (Receipt, error) {
-		paid, err := run.Step(ctx, "psp", func(ctx context.Context, key string) (Receipt, error) {
-			return psp.Charge(ctx, order, key)
-		}, hapax.RepeatWithin(23*time.Hour), hapax.Rejected(isDeclined))
-		if err != nil {
-			return paid, err
-		}
-		_, err = run.Transaction(ctx, "book", books, func(ctx context.Context, tx *sql.Tx) (int64, error) {
-			return insert(ctx, tx, order, paid)
-		})
-		if err != nil {
-			return paid, err
-		}
-		_, err = run.Step(ctx, "mail", func(ctx context.Context, _ string) (struct{}, error) { return struct{}{}, mail(ctx, order) })
-		return paid, err
-	})
+func ExampleExecute() {
+	client, err := hapax.New(hapax.Config{}) // one for the whole program
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
 
-	done, err := payments.Execute(ctx, newOrder.ID, newOrder)
+	done, err := hapax.Execute(ctx, client, "payouts.send", payout.ID, payout, func(ctx context.Context, _ *hapax.Run) (Receipt, error) {
+		return bank.Transfer(ctx, payout)
+	})
 	log.Print(done.Value, err)
-}
-
-func ExampleWorker() {
-	var workers sync.WaitGroup
-	defer workers.Wait() // Once ctx is done, it lets running steps end.
-	workers.Go(func() {
-		if err := (hapax.Worker{Flows: []hapax.AnyFlow{payments}}).Run(ctx); err != nil {
-			log.Fatal(err)
-		}
-	})
 }
 
 func ExampleExecuteTransaction() {
-	book := func(ctx context.Context, _ *hapax.Run, tx *sql.Tx) (int64, error) {
-		return insert(ctx, tx, newOrder, Receipt{})
+	books := hapaxsql.Postgres(db, nil) // a *sql.DB; or MySQL, SQLite
+	book := func(ctx context.Context, _ *hapax.Run, tx *sql.Tx) (struct{}, error) {
+		_, err := tx.ExecContext(ctx, "INSERT INTO ledger VALUES ($1, $2)", entry.ID, entry.Cents)
+		return struct{}{}, err
 	}
-	done, err := hapax.ExecuteTransaction(ctx, client, "ledger.book", newOrder.ID, newOrder, books, book)
-	log.Print(done.Value, err)
+	_, err := hapax.ExecuteTransaction(ctx, client, "ledger.book", entry.ID, entry, books, book)
+	log.Print(err)
+}
+
+func ExampleNewFlow() {
+	pay = hapax.NewFlow(client, "orders.pay", func(ctx context.Context, run *hapax.FlowRun, order Order) (Receipt, error) {
+		_, err := run.Transaction(ctx, "row", books, func(ctx context.Context, tx *sql.Tx) (struct{}, error) {
+			_, err := tx.ExecContext(ctx, "INSERT INTO orders VALUES ($1, $2)", order.ID, order.Cents)
+			return struct{}{}, err
+		})
+		if err != nil {
+			return Receipt{}, err
+		}
+		receipt, err := run.Step(ctx, "charge", func(ctx context.Context, key string) (Receipt, error) {
+			return provider.Charge(ctx, order, key)
+		}, hapax.RepeatWithin(23*time.Hour), hapax.Rejected(isDeclined))
+		if err != nil {
+			return Receipt{}, err
+		}
+		_, err = run.Step(ctx, "mail", func(ctx context.Context, _ string) (struct{}, error) {
+			return struct{}{}, mail(ctx, order, receipt)
+		})
+		return receipt, err
+	})
+}
+
+func ExampleWorker() {
+	http.HandleFunc("PUT /orders/{id}", func(w http.ResponseWriter, r *http.Request) {
+		order := Order{ID: r.PathValue("id"), Cents: centsOf(r), Customer: customerOf(r)}
+		done, err := pay.Execute(r.Context(), order.ID, order)
+		switch {
+		case err == nil:
+			fmt.Fprintln(w, "receipt", done.Value.Number)
+		case errors.Is(err, hapax.ErrRejected):
+			http.Error(w, "declined", http.StatusPaymentRequired)
+		case errors.Is(err, hapax.ErrMismatch):
+			http.Error(w, "this id belongs to another order", http.StatusUnprocessableEntity)
+		case errors.Is(err, hapax.ErrSpent):
+			http.Error(w, "it has ended, and its result has expired", http.StatusGone)
+		default: // It is running or in doubt, or no node answers.
+			log.Print(err)
+			http.Error(w, "pending", http.StatusServiceUnavailable)
+		}
+	})
+
+	server := &http.Server{Addr: ":8000"}
+	go func() { log.Print(server.ListenAndServe()) }()
+
+	stopped, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
+	defer stop()
+	err := hapax.Worker{Flows: []hapax.AnyFlow{pay}}.Run(stopped) // until the signal
+
+	grace, cancel := context.WithTimeout(context.Background(), 25*time.Second)
+	defer cancel()
+	log.Print(errors.Join(err, server.Shutdown(grace), client.Shutdown(grace))) // Running work ends first.
 }

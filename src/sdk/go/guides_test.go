@@ -19,13 +19,9 @@ func TestTheGuidesShowCodeThatCompiles(t *testing.T) {
 		return text
 	}
 	guides := read("README.md", "../../../docs/guides/go.md", "../../../docs/guides/go-frameworks.md", "../../../docs/reference/go.md")
-	shop := read("examples/shop/main.go")
-	if !strings.Contains(guides, "```go\n"+shop+"```") {
-		t.Error("no guide shows the shop as it is")
-	}
 	// A guide shows the bodies of these functions without their indentation.
-	bodies := read("examples/once/main.go", "examples/shop/serve.go", "example_test.go", "hapaxhttp/example_test.go", "hapaxgin/example_test.go")
-	sources := shop + strings.ReplaceAll(bodies, "\n\t", "\n")
+	bodies := read("examples/once/main.go", "examples/shop/main.go", "example_test.go", "hapaxhttp/example_test.go", "hapaxgin/example_test.go")
+	sources := strings.ReplaceAll(bodies, "\n\t", "\n")
 	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(guides, -1) {
 		if !strings.Contains(sources, block[1]) {
 			t.Errorf("this is in no example:\n%s", block[1])

@@ -47,11 +47,11 @@ test("the fixture says why a node does not start", async () => {
   await assert.rejects(startNode({ program: "false" }), /ended before it was ready/);
 });
 
-test("the guide shows each shop as it is", () => {
+test("the guide shows the first shop as it is, and links to the others", () => {
   const guide = read("../../../../docs/guides/typescript-frameworks.md");
   for (const name of readdirSync(new URL("../examples", import.meta.url))) {
     const shop = read(`../examples/${name}`);
-    assert.ok(guide.includes(`\`\`\`${name.slice(-2)}\n${shop}\`\`\``), name);
+    assert.ok(guide.includes(name === "express.js" ? shop : `examples/${name})`), name);
     assert.ok(shop.split("\n").length < 40, name);
   }
 });

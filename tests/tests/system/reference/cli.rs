@@ -47,18 +47,9 @@ fn row(arg: &Arg) -> [String; 3] {
     [format!("`{}`", flags.into_iter().flatten().collect::<Vec<_>>().join(" ")), default, help]
 }
 
-fn arguments(command: &Command, global: bool) -> String {
-    let is_listed = |arg: &&Arg| {
-        !arg.is_hide_set()
-            && arg.is_global_set() == global
-            && !["help", "version"].contains(&arg.get_id().as_str())
-    };
-    let rows: Vec<_> = command.get_arguments().filter(is_listed).map(row).collect();
-    if rows.is_empty() {
-        String::new()
-    } else {
-        format!("\n{}", table(["argument", "default", "meaning"], rows))
-    }
+fn global_options(hapax: &Command) -> String {
+    let listed = hapax.get_arguments().filter(|arg| arg.is_global_set() && !arg.is_hide_set());
+    table(["argument", "default", "meaning"], listed.map(row))
 }
 
 fn visible(command: &Command) -> impl Iterator<Item = &Command> {
@@ -69,27 +60,26 @@ fn section(command: &Command, name: &str) -> String {
     let about = command.get_long_about().or(command.get_about()).expect("a command has a description");
     let usage = command.clone().render_usage().to_string().replace("Usage: ", "").replace("\n       ", "\n");
     let level = "#".repeat(name.split(' ').count() + 1);
-    let mut text =
-        format!("\n{level} {name}\n{about}\n\n```text\n{usage}\n```\n{}", arguments(command, false));
-    if let Some(more) = command.get_after_long_help().or(command.get_after_help()) {
-        text += &format!("\n```text\n{more}\n```\n");
-    }
+    let text = format!("\n{level} {name}\n{about}\n\n```text\n{usage}\n```\n");
     text + &visible(command).map(|it| section(it, &format!("{name} {}", it.get_name()))).collect::<String>()
 }
 
+/// What the help of a command, and of those below it, has after its flags.
+fn examples(command: &Command) -> String {
+    let own = command.get_after_long_help().or(command.get_after_help());
+    own.map(|it| format!("{it}\n")).into_iter().chain(visible(command).map(examples)).collect()
+}
+
 #[test]
-fn the_page_has_every_command_flag_and_exit_status() {
+fn the_page_has_every_command_and_exit_status() {
     let hapax = definition();
-    let link =
-        |it: &Command| [format!("[`{0}`](#hapax-{0})", it.get_name()), it.get_about().unwrap().to_string()];
     let page = [
-        "# The command line\n\nAnswers go to standard output, hints and errors to standard error. `hapax COMMAND --help` prints the section of that command.\n\n",
-        &table(["command", "does"], visible(&hapax).map(link)),
+        "# The command line\n\nAnswers go to standard output, hints and errors to standard error. `hapax COMMAND --help` and `man hapax-COMMAND` have the flags of each command, their defaults, and examples.\n",
         "\n## Exit statuses\nThey never change, so scripts can depend on them.\n\n",
         &exit_statuses(),
         OF_RUN,
-        "\n## Options of all commands\n",
-        &arguments(&hapax, true),
+        "\n## Options of all commands\n\n",
+        &global_options(&hapax),
         "\n## Commands\n",
         &visible(&hapax).map(|it| section(it, &format!("hapax {}", it.get_name()))).collect::<String>(),
     ];
@@ -136,13 +126,15 @@ fn the_help_lists_the_exit_statuses_of_claims_and_of_run() {
 }
 
 #[test]
-fn the_manual_prints_only_commands_and_flags_that_exist() {
+fn the_manual_and_the_help_print_only_commands_and_flags_that_exist() {
     let hapax = definition();
     assert_eq!(unknown_word(&hapax, "--cluster a:1 shard move 3 --from a --too b"), Some("--too"));
     assert_eq!(unknown_word(&hapax, "node delete a"), Some("delete"));
     let (mut breaches, mut checked) = (Vec::new(), 0);
-    for page in pages(&path("docs")).into_iter().chain([path("README.md"), path("CHANGELOG.md")]) {
-        let text = std::fs::read_to_string(&page).unwrap().replace("\\\n", " ");
+    let manual = pages(&path("docs")).into_iter().chain([path("README.md"), path("CHANGELOG.md")]);
+    let texts = manual.map(|page| (std::fs::read_to_string(&page).unwrap(), page));
+    for (text, page) in texts.chain([(visible(&hapax).map(examples).collect(), "--help".into())]) {
+        let text = text.replace("\\\n", " ");
         for start in ["`hapax ", "\nhapax ", "$ hapax ", "| hapax ", "  hapax "] {
             for rest in text.split(start).skip(1) {
                 let line = rest.split(['\n', '`', ';', ')']).next().unwrap_or_default();

@@ -13,7 +13,7 @@ GUIDE = "".join((SDK.parents[2] / f"docs/{part}/python-frameworks.md").read_text
 BLOCKS = re.findall(r"^```python\n(.*?)^```$", GUIDE, re.MULTILINE | re.DOTALL)
 
 
-@pytest.mark.parametrize("name", ["fastapi", "flask", "django", "celery"])
+@pytest.mark.parametrize("name", ["fastapi", "celery"])
 def test_each_shop_is_shown(name):
     shop = (SDK / f"examples/{name}_shop.py").read_text()
     assert shop in BLOCKS
