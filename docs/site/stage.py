@@ -20,6 +20,7 @@ LINK = re.compile(r"\]\(([^)#\s]+)([^)\s]*)\)")
 FENCED = re.compile(r"(^ *```.*?^ *```$)", re.MULTILINE | re.DOTALL)
 FENCE_OPTIONS = re.compile(r"^(```\w+),\S+$", re.MULTILINE)
 ABOUT_THE_CODE = ("docs/internals/", "docs/ARCHITECTURE.md", "docs/verification.md", "src/", "tests/")
+DIAGRAM = re.compile(r"^```mermaid$.*?^```$", re.MULTILINE | re.DOTALL)
 CODE = re.compile(r"`[^`\n]+`")
 
 
@@ -31,14 +32,14 @@ def in_prose(text: str, change: Callable[[str], str]) -> str:
 def in_dialect(text: str) -> str:
     """Zensical needs empty lines around blocks and four spaces within a list, and would show the backslash of a `\\|` in code."""
     text = mdformat.text(text, extensions={"gfm", "mkdocs"}, options={"number": True})
+    text = DIAGRAM.sub(r'<div class="diagram">\n\n\g<0>\n\n</div>', text)
     return in_prose(text, lambda prose: CODE.sub(lambda code: code[0].replace(r"\|", "|"), prose))
 
 
 def front_matter(source: Path) -> str:
-    """A search finds users' pages before those about the code, and no other file."""
-    if source.suffix != ".md":
-        return "---\nsearch:\n  exclude: true\n---\n"
-    return "---\nsearch:\n  boost: 0.1\n---\n" if str(source.relative_to(ROOT)).startswith(ABOUT_THE_CODE) else ""
+    """Zensical's search cannot rank a page lower, so it has only those for users."""
+    is_for_users = source.suffix == ".md" and not str(source.relative_to(ROOT)).startswith(ABOUT_THE_CODE)
+    return "" if is_for_users else "---\nsearch:\n  exclude: true\n---\n"
 
 
 def place_of(source: Path) -> Path:

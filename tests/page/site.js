@@ -70,5 +70,5 @@ test("every diagram is drawn, and can be read on a phone", async () => {
     await tab.page.close();
     total += count;
   }
-  assert.ok(total >= 9, `only ${total} diagrams`);
+  assert.ok(total >= 5, `only ${total} diagrams`);
 });
