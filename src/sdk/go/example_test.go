@@ -104,10 +104,10 @@ var (
 	provider interface {
 		Charge(ctx context.Context, order Order, idempotencyKey string) (Receipt, error)
 	}
-	isDeclined func(error) bool
-	mail       func(context.Context, Order, Receipt) error
-	centsOf    func(*http.Request) int
-	customerOf func(*http.Request) string
+	isDeclined, isInvalidRow func(error) bool
+	mail                     func(context.Context, Order, Receipt) error
+	centsOf                  func(*http.Request) int
+	customerOf               func(*http.Request) string
 
 	payout, entry Order
 	books         *hapax.Database[*sql.Tx]
@@ -148,7 +148,7 @@ func ExampleNewFlow() {
 		_, err := run.Transaction(ctx, "row", books, func(ctx context.Context, tx *sql.Tx) (struct{}, error) {
 			_, err := tx.ExecContext(ctx, "INSERT INTO orders VALUES ($1, $2)", order.ID, order.Cents)
 			return struct{}{}, err
-		})
+		}, hapax.Rejected(isInvalidRow))
 		if err != nil {
 			return Receipt{}, err
 		}
@@ -173,12 +173,12 @@ func ExampleWorker() {
 		case err == nil:
 			fmt.Fprintln(w, "receipt", done.Value.Number)
 		case errors.Is(err, hapax.ErrRejected):
-			http.Error(w, "declined", http.StatusPaymentRequired)
+			http.Error(w, "refused", http.StatusPaymentRequired)
 		case errors.Is(err, hapax.ErrMismatch):
 			http.Error(w, "this id belongs to another order", http.StatusUnprocessableEntity)
 		case errors.Is(err, hapax.ErrSpent):
 			http.Error(w, "it has ended, and its result has expired", http.StatusGone)
-		default: // It is running or in doubt, or no node answers.
+		default: // It is running or in doubt, or the cluster has not taken the call.
 			log.Print(err)
 			http.Error(w, "pending", http.StatusServiceUnavailable)
 		}
@@ -189,9 +189,13 @@ func ExampleWorker() {
 
 	stopped, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
-	err := hapax.Worker{Flows: []hapax.AnyFlow{pay}}.Run(stopped) // until the signal
+	go func() {
+		log.Print(hapax.Worker{Flows: []hapax.AnyFlow{pay}}.Run(stopped))
+		stop()
+	}()
+	<-stopped.Done()
 
 	grace, cancel := context.WithTimeout(context.Background(), 25*time.Second)
 	defer cancel()
-	log.Print(errors.Join(err, server.Shutdown(grace), client.Shutdown(grace))) // Running work ends first.
+	log.Print(errors.Join(server.Shutdown(grace), client.Shutdown(grace))) // Running work ends first.
 }

@@ -30,7 +30,7 @@ abstract class Payments {
 
     Flow<Order, Receipt> pay() {
         return client.flow("orders.pay", Order.class, Receipt.class).key(Order::id).define((order, run) -> {
-            run.transaction("row", dataSource).perform(connection -> insert(connection, "orders", order));
+            run.transaction("row", dataSource).rejected(this::isInvalidRow).perform(connection -> insert(connection, "orders", order));
             Receipt receipt = run.step("charge", Receipt.class).repeatWithin(Duration.ofHours(23)).rejected(Declined.class)
                     .call(key -> provider.charge(order, key));
             run.step("mail").perform(_ -> mailer.send(order, receipt));
@@ -49,17 +49,20 @@ abstract class Payments {
         try {
             return new Response(200, pay.execute(order).value());
         } catch (RejectedException _) {
-            return new Response(402, "declined");
+            return new Response(402, "refused");
         } catch (MismatchException _) {
             return new Response(422, "this id belongs to another order");
         } catch (SpentException _) {
             return new Response(410, "it has ended, and its result has expired");
-        } catch (HapaxException _) { // It is running or in doubt, or no node answers.
+        } catch (HapaxException e) { // It is running or in doubt, or the cluster has not taken the call.
+            System.getLogger("shop").log(System.Logger.Level.WARNING, "an order is pending", e);
             return new Response(503, "pending");
         }
     }
 
     abstract int insert(Connection connection, String table, Order row) throws SQLException;
+
+    abstract boolean isInvalidRow(Exception error);
 
     DataSource dataSource;
     Bank bank;

@@ -43,6 +43,8 @@ test("each effect of the page happens once, and its handler answers each case", 
   assert.deepEqual([transfer, charge, send].map((it) => it.mock.callCount()), [1, 2, 1]);
   assert.deepEqual([(await sql("SELECT * FROM ledger")).length, (await sql("SELECT * FROM orders")).length], [1, 2]);
 
+  assert.equal(await put("o-4", 2 ** 40), 402);
+  t.mock.method(console, "error", () => {});
   send.mock.mockImplementation(() => Promise.reject(new Error("timed out")));
   assert.deepEqual([await put("o-3", 12), await put("o-3", 12), send.mock.callCount()], [503, 503, 2]);
 });

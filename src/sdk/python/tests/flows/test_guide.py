@@ -36,7 +36,7 @@ def steps_table():
 def page(tmp_path, monkeypatch):
     """The names of the module that the examples of python.md form."""
     with closing(sqlite3.connect(tmp_path / "shop.db")) as database:
-        database.executescript(steps_table() + "CREATE TABLE ledger (id, cents); CREATE TABLE orders (id, cents)")
+        database.executescript(steps_table() + "CREATE TABLE ledger (id, cents); CREATE TABLE orders (id, cents CHECK (cents > 0))")
         shop = SimpleNamespace(
             Declined=Declined, current_customer=lambda: "c-1", bank=Mock(**{"transfer.return_value": 7}),
             provider=Mock(**{"charge.return_value": {"receipt": 8}}), mailer=Mock(**{"send.return_value": None}),
@@ -60,7 +60,7 @@ def test_the_pages_handler_answers_each_case(page):
     assert (page.rows("orders"), page.provider.charge.call_count, page.mailer.send.call_count) == ([("o-1", 12)], 1, 1)
 
     page.provider.charge.side_effect = Declined("over the limit")
-    assert [page.put_order("o-2", 99, "c-1").status_code for _ in range(2)] == [402, 402]
+    assert [page.put_order(*order, "c-1").status_code for order in [("o-2", 99), ("o-2", 99), ("o-3", -1)]] == [402] * 3
 
 
 def test_the_pages_worker_finishes_a_flow_after_a_verdict(page):
