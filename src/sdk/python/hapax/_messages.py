@@ -32,10 +32,9 @@ class Connection:
     """After an error it must be closed."""
 
     def __init__(self, opened: socket.socket, host: str) -> None:
-        self._socket, self._host, self._reader = opened, host, opened.makefile("rb")
+        self._socket, self._host = opened, host
 
     def close(self) -> None:
-        self._reader.close()
         self._socket.close()
 
     def ask(self, target: str, fields: dict[str, str], body: bytes, within: float) -> Response:
@@ -47,13 +46,16 @@ class Connection:
         # Setting it is a system call, and most calls have the same time.
         if (timeout := max(round(within, 2), 0.001)) != self._socket.gettimeout():
             self._socket.settimeout(timeout)
-        try:
-            self._socket.sendall(head.encode() + body)
-        except ConnectionError:  # A TLS port may have answered the first bytes, and closed.
-            with contextlib.suppress(OSError):
-                self._raise_if_alert()
-            raise
-        return self._response()
+        # Each response has its own buffer, so that bytes which follow it are not taken for the answer to the next call.
+        self._reader = self._socket.makefile("rb")
+        with self._reader:
+            try:
+                self._socket.sendall(head.encode() + body)
+            except ConnectionError:  # A TLS port may have answered the first bytes, and closed.
+                with contextlib.suppress(OSError):
+                    self._raise_if_alert()
+                raise
+            return self._response()
 
     def _raise_if_alert(self) -> None:
         """An alert has no line end. Reading on for one would lose the alert to the reset that may follow it."""

@@ -196,7 +196,7 @@ def _is_class(kind: type) -> bool:
 
 @_for_each_class
 def _is_record(kind: type) -> bool:
-    is_model = any(base.__name__ == "BaseModel" and base.__module__.startswith("pydantic") for base in kind.__mro__)
+    is_model = any(base.__name__ == "BaseModel" and str(base.__module__).startswith("pydantic") for base in kind.__mro__)
     return is_model or dataclasses.is_dataclass(kind)
 
 

@@ -177,11 +177,13 @@ def _unordered(items: Iterable[Any], at: str, notes: list[_Note]) -> list[Any]:
 
 def _decimal_form(value: Decimal) -> str:
     """One spelling for equal amounts. `Decimal.normalize` would round to the precision of the context."""
-    if not Decimal.is_finite(value):
-        return Decimal.__str__(value)
+    if type(value) is not Decimal:  # A subclass, or a proxy.
+        value = Decimal(value.as_tuple())
+    if not value.is_finite():
+        return str(value)
     if not value:
         return "0"
-    digits, _, of_first = Decimal.__format__(value, "E").partition("E")
+    digits, _, of_first = format(value, "E").partition("E")
     kept = digits.replace(".", "").rstrip("0")
     exponent = int(of_first) + 1 - len(kept.lstrip("-"))
     text = f"{kept}E{exponent}"

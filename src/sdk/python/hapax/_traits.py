@@ -26,7 +26,7 @@ class Traits:
             return issubclass(kind, bases) or (isinstance(claimed, type) and issubclass(claimed, bases))
 
         def bases_from(package: str) -> set[str]:
-            return {base.__name__ for base in kind.__mro__ if base.__module__.startswith(package)}
+            return {base.__name__ for base in kind.__mro__ if str(base.__module__).startswith(package)}
 
         #: Whether `json` writes it as null, a boolean, a number or a string.
         self.is_scalar = is_a(type(None), str, int, float)

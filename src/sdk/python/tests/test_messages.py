@@ -1,5 +1,6 @@
 """Responses as proxies frame them. `http.client` is the judge."""
 
+import contextlib
 import http.client
 import socket
 import unittest
@@ -40,11 +41,14 @@ class Messages(unittest.TestCase):
                 response = self.connection(data).ask("/", {}, b"{}", 10)
                 self.assertEqual(response, (judge.status, fields, judge.read(), judge.will_close))
 
-    def test_a_response_leaves_the_next_one_whole(self):
+    def test_what_follows_a_response_is_not_taken_for_the_next_one(self):
         for data in WHOLE:
-            connection = self.connection(data + WHOLE[0])
-            connection.ask("/", {}, b"{}", 10)
-            self.assertEqual(connection.ask("/", {}, b"{}", 10).body, BODY)
+            own, other = socket.socketpair()
+            with other, contextlib.closing(Connection(own, "node")) as connection:
+                other.sendall(data + b"HTTP/1.1 200 OK\r\nContent-Length: 7\r\n\r\nsurplus")
+                connection.ask("/", {}, b"{}", 10)
+                other.sendall(WHOLE[0])
+                self.assertEqual(connection.ask("/", {}, b"{}", 10).body, BODY)
 
     def test_a_response_that_is_cut_anywhere_is_an_error(self):
         for data in WHOLE:
