@@ -1,5 +1,5 @@
 /**
- * A client's connections, and one request on one of them.
+ * The connections to the nodes, and one request on one of them. All clients with the same security directory share them.
  *
  * A security directory has `ca.crt`, and `own.crt` with `own.key`, or a `token`. It is read again for each connection. The built-in
  * `fetch` takes no certificates, and several times the processor time.
@@ -11,6 +11,9 @@ const { fs: { existsSync, readFileSync }, http, https, path: { join }, tls, url:
 
 /** A proxy may close an idle connection at any time, and a call that meets this may have had an effect. */
 const AGENT = { keepAlive: true, timeout: 5_000 };
+const plainAgent = new http.Agent(AGENT);
+/** By security directory. @type {Map<string | undefined, import("node:https").Agent>} */
+const secureAgents = new Map();
 
 /** @param {string} directory @param {string} name */
 const read = (directory, name) => (existsSync(join(directory, name)) ? readFileSync(join(directory, name), "utf8") : undefined);
@@ -42,7 +45,9 @@ function secureAgent(directory) {
 /** Returns the function that sends a request to this node. @param {string} node @param {string | undefined} directory */
 function sender(node, directory) {
   const url = new URL(node);
-  const [{ request }, agent] = url.protocol === "https:" ? [https, secureAgent(directory)] : [http, new http.Agent(AGENT)];
+  const isSecure = url.protocol === "https:";
+  if (isSecure && !secureAgents.has(directory)) secureAgents.set(directory, secureAgent(directory));
+  const [{ request }, agent] = isSecure ? [https, secureAgents.get(directory)] : [http, plainAgent];
   const [{ hostname, port }, base] = [urlToHttpOptions(url), url.pathname.replace(/\/$/, "")];
   /**
    * @param {string} path @param {string | undefined} body @param {Stop} stop @param {Record<string, string>} fields

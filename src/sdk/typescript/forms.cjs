@@ -126,21 +126,21 @@ class Forms {
   /** @param {any} object @returns {Form} */
   #object(object) {
     if (/** @type {any} */ (JSON).isRawJSON(object)) return /** @type {Form} */ (this.of(new Raw(object.rawJSON), ""));
-    /** @type {Record<string, any>} */
-    const members = { ...object };
-    let [count, hasMethods] = [0, false];
-    for (const name in members) {
-      if (!Object.prototype.hasOwnProperty.call(members, name)) continue;
-      count += 1;
-      const value = members[name];
-      if (value !== null && isOwnForm(value)) continue;
+    const names = Object.keys(object);
+    /** @type {Record<string, Form>} */
+    const members = {};
+    let hasMethods = false;
+    // One member after the other, since a getter may change what an earlier one has returned.
+    for (const name of names) {
+      const value = object[name];
       const isMethod = !this.#isRequest && typeof value === "function" && !("toJSON" in value);
       hasMethods ||= isMethod;
-      const form = (members[name] = isMethod ? undefined : this.of(value, name));
-      if (form === null || value?.rawJSON === "null") this.nulls.push([...this.#path, name]);
+      const form = isMethod ? undefined : this.of(value, name);
+      if (form !== undefined) addMember(members, name, form);
+      if (form === null || (typeof value === "object" && value?.rawJSON === "null")) this.nulls.push([...this.#path, name]);
     }
-    const isEmptied = hasMethods && Object.values(members).every((it) => it === undefined);
-    if (isEmptied || this.hides(object, count)) throw this.#noForm(describe(object));
+    const isEmptied = hasMethods && Object.keys(members).length === 0;
+    if (isEmptied || this.hides(object, names.length)) throw this.#noForm(describe(object));
     return members;
   }
 
@@ -284,6 +284,15 @@ class Forms {
     const place = JSON.stringify(this.#path.join("."));
     return new TypeError(`${place} is ${what}, which has no faithful JSON form: convert it, leave it out, or give it a toJSON method`);
   }
+}
+
+/**
+ * An assignment to an inherited name may set the prototype, or throw if that is frozen.
+ * @param {Record<string, Form>} members @param {string} name @param {Form} value @returns {void}
+ */
+function addMember(members, name, value) {
+  if (name in Object.prototype) Object.defineProperty(members, name, { value, enumerable: true });
+  else members[name] = value;
 }
 
 /** @param {object} object @returns {string} */

@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
+import { once } from "node:events";
 import { copyFile, mkdtemp, rm } from "node:fs/promises";
+import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -78,4 +80,13 @@ test("a request over the limit is refused at once", async () => {
 test("errors say their class", () => {
   const error = new InFlight({ reply: "in_flight", title: "another caller is running it" });
   assert.equal(String(error), "InFlight: in_flight: another caller is running it");
+});
+
+test("a client for each call opens no connection for each", async (t) => {
+  const server = createServer((request, response) => request.resume().on("end", () => response.end('{"reply":"state"}')));
+  const connected = t.mock.fn();
+  await once(server.on("connection", connected).listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  for (let n = 0; n < 20; n += 1) await new Client({ nodes: `http://127.0.0.1:${server.address().port}` }).call("get", "sdk.typescript", "k");
+  assert.equal(connected.mock.callCount(), 1);
 });

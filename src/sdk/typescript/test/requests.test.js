@@ -1,9 +1,10 @@
 /** Which requests are the same, against a node. */
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
 import { EventEmitter } from "node:events";
 import { test } from "node:test";
 import { runInNewContext } from "node:vm";
-import { Mismatch } from "hapax";
+import { Client, Mismatch } from "hapax";
 import { Key, never } from "../test-support/node.js";
 
 class Private {
@@ -150,4 +151,15 @@ test("an amount that no key lists is refused before the claim", async () => {
   const hidden = [Object.defineProperty({ currency: "eur" }, "amount", { value: 10 }), Object.assign(Object.create({ amount: 10 }), { currency: "eur" })];
   for (const request of [...hidden, new Basket()]) await assert.rejects(new Key().execute({ request }, never), TypeError);
   assert.equal((await new Key().execute(new (class extends Map {})([["amount", 10]]), () => 7)).value, 7);
+});
+
+test("each getter's value is copied before the next getter runs", async () => {
+  const range = (from, to, date = new Date()) => ({
+    get from() { return date.setTime(from) && date; },
+    get to() { return date.setTime(to) && date; },
+  });
+  const [client, key] = [new Client(), randomUUID()];
+  const { value } = await client.execute("sdk.typescript", key, range(1000, 9000), () => range(1000, 9000));
+  assert.deepEqual(value, JSON.parse(JSON.stringify(range(1000, 9000))));
+  await assert.rejects(client.execute("sdk.typescript", key, range(2000, 9000), never), Mismatch);
 });
