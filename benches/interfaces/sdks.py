@@ -1,6 +1,7 @@
 """The rows of `execute` and of flows. A caller is a process that gets its load as JSON, and prints its figures.
 
-Go, Java and Rust have no peer that runs here. Their floor is one Redis, asked from Rust, with a write for each call to Hapax."""
+Go, Java and Rust have no peer that runs here. Their floor is one Redis, asked from Rust, with a write for each call to Hapax.
+In Rust, only the result is large."""
 
 import json
 import sys
@@ -76,6 +77,8 @@ def _ours(load: Load, build: Build) -> Figure:
 def _peer(stand: Stand, load: Load, store: str) -> Figure:
     if store == "Powertools":
         stand.run("redis-cli", "-p", stand.redis, "flushall")
+    else:
+        stand.run("psql", "--no-psqlrc", stand.postgresql, "--command=drop schema if exists dbos, of_node cascade")
     address = stand.postgresql if store == "DBOS" else f"redis://127.0.0.1:{stand.redis}"
     return _call(stand, load, _script(stand, load), store, address, HERE)
 
