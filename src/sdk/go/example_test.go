@@ -180,6 +180,7 @@ func ExampleWorker() {
 			http.Error(w, "it has ended, and its result has expired", http.StatusGone)
 		default: // It is running or in doubt, or the cluster has not taken the call.
 			log.Print(err)
+			w.Header().Set("Retry-After", "2")
 			http.Error(w, "pending", http.StatusServiceUnavailable)
 		}
 	})
