@@ -9,11 +9,10 @@ use hapax_raft::shard::consensus::digests::ENTRIES_PER_DIGEST;
 use hapax_raft::shard::consensus::halts::Halted;
 use hapax_wire::status::{ShardRole, ShardStatus};
 
-/// As if a bit of applied state had flipped.
+/// As if a bit of shard 0's applied state had flipped. A difference in the meta shard could be found first, and pass for this one.
 pub(crate) fn corrupt(cluster: &Cluster, i: usize, by: u128) {
-    for group in cluster.node(i).node.replicas().running() {
-        group.state().applied.lock().state.digest ^= by;
-    }
+    let replica = cluster.node(i).node.replicas().of(0).expect("it has a replica");
+    replica.state().applied.lock().state.digest ^= by;
 }
 
 async fn fill(cluster: &Cluster, i: usize, name: &str) {
