@@ -1,5 +1,5 @@
 /**
- * The connections to the nodes, and one request on one of them. All clients with the same security directory share them.
+ * The connections to the nodes, and one request on one of them. Clients without a security directory share them.
  *
  * A security directory has `ca.crt`, and `own.crt` with `own.key`, or a `token`. It is read again for each connection. The built-in
  * `fetch` takes no certificates, and several times the processor time.
@@ -11,9 +11,7 @@ const { fs: { existsSync, readFileSync }, http, https, path: { join }, tls, url:
 
 /** A proxy may close an idle connection at any time, and a call that meets this may have had an effect. */
 const AGENT = { keepAlive: true, timeout: 5_000 };
-const plainAgent = new http.Agent(AGENT);
-/** By security directory. @type {Map<string | undefined, import("node:https").Agent>} */
-const secureAgents = new Map();
+const SHARED = { http: new http.Agent(AGENT), https: new https.Agent(AGENT) };
 
 /** @param {string} directory @param {string} name */
 const read = (directory, name) => (existsSync(join(directory, name)) ? readFileSync(join(directory, name), "utf8") : undefined);
@@ -32,22 +30,19 @@ function check(node, security, open) {
 
 /** @param {string | undefined} directory */
 function secureAgent(directory) {
-  const agent = new https.Agent(AGENT);
-  if (!directory) return agent;
+  if (!directory) return SHARED.https;
   /** @param {any} options */
   const createConnection = (options) => {
     const name = existsSync(join(directory, "own.crt")) ? "own" : "tls";
     return tls.connect({ ...options, ca: read(directory, "ca.crt"), cert: read(directory, `${name}.crt`), key: read(directory, `${name}.key`) });
   };
-  return Object.assign(agent, { createConnection });
+  return Object.assign(new https.Agent(AGENT), { createConnection });
 }
 
 /** Returns the function that sends a request to this node. @param {string} node @param {string | undefined} directory */
 function sender(node, directory) {
   const url = new URL(node);
-  const isSecure = url.protocol === "https:";
-  if (isSecure && !secureAgents.has(directory)) secureAgents.set(directory, secureAgent(directory));
-  const [{ request }, agent] = isSecure ? [https, secureAgents.get(directory)] : [http, plainAgent];
+  const [{ request }, agent] = url.protocol === "https:" ? [https, secureAgent(directory)] : [http, SHARED.http];
   const [{ hostname, port }, base] = [urlToHttpOptions(url), url.pathname.replace(/\/$/, "")];
   /**
    * @param {string} path @param {string | undefined} body @param {Stop} stop @param {Record<string, string>} fields
