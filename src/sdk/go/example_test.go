@@ -109,9 +109,9 @@ var (
 	centsOf                  func(*http.Request) int
 	customerOf               func(*http.Request) string
 
-	payout, entry Order
-	books         *hapax.Database[*sql.Tx]
-	pay           *hapax.Flow[Order, Receipt]
+	newPayout, entry Order
+	books            *hapax.Database[*sql.Tx]
+	payments         *hapax.Flow[Order, Receipt]
 )
 
 type Order struct {
@@ -127,8 +127,8 @@ func ExampleExecute() {
 	}
 	defer client.Close()
 
-	done, err := hapax.Execute(ctx, client, "payouts.send", payout.ID, payout, func(ctx context.Context, _ *hapax.Run) (Receipt, error) {
-		return bank.Transfer(ctx, payout)
+	done, err := hapax.Execute(ctx, client, "payouts.send", newPayout.ID, newPayout, func(ctx context.Context, _ *hapax.Run) (Receipt, error) {
+		return bank.Transfer(ctx, newPayout)
 	})
 	log.Print(done.Value, err)
 }
@@ -144,7 +144,7 @@ func ExampleExecuteTransaction() {
 }
 
 func ExampleNewFlow() {
-	pay = hapax.NewFlow(client, "orders.pay", func(ctx context.Context, run *hapax.FlowRun, order Order) (Receipt, error) {
+	payments = hapax.NewFlow(client, "orders.pay", func(ctx context.Context, run *hapax.FlowRun, order Order) (Receipt, error) {
 		_, err := run.Transaction(ctx, "row", books, func(ctx context.Context, tx *sql.Tx) (struct{}, error) {
 			_, err := tx.ExecContext(ctx, "INSERT INTO orders VALUES ($1, $2)", order.ID, order.Cents)
 			return struct{}{}, err
@@ -168,7 +168,7 @@ func ExampleNewFlow() {
 func ExampleWorker() {
 	http.HandleFunc("PUT /orders/{id}", func(w http.ResponseWriter, r *http.Request) {
 		order := Order{ID: r.PathValue("id"), Cents: centsOf(r), Customer: customerOf(r)}
-		done, err := pay.Execute(r.Context(), order.ID, order)
+		done, err := payments.Execute(r.Context(), order.ID, order)
 		switch {
 		case err == nil:
 			fmt.Fprintln(w, "receipt", done.Value.Number)
@@ -191,7 +191,7 @@ func ExampleWorker() {
 	stopped, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
 	go func() {
-		log.Print(hapax.Worker{Flows: []hapax.AnyFlow{pay}}.Run(stopped))
+		log.Print(hapax.Worker{Flows: []hapax.AnyFlow{payments}}.Run(stopped))
 		stop()
 	}()
 	<-stopped.Done()

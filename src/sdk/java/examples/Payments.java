@@ -30,7 +30,8 @@ abstract class Payments {
 
     Flow<Order, Receipt> pay() {
         return client.flow("orders.pay", Order.class, Receipt.class).key(Order::id).define((order, run) -> {
-            run.transaction("row", dataSource).rejected(this::isInvalidRow).perform(connection -> insert(connection, "orders", order));
+            run.transaction("row", dataSource).rejected(this::isInvalidRow)
+                    .perform(connection -> insert(connection, "orders", order));
             Receipt receipt = run.step("charge", Receipt.class).repeatWithin(Duration.ofHours(23)).rejected(Declined.class)
                     .call(key -> provider.charge(order, key));
             run.step("mail").perform(_ -> mailer.send(order, receipt));

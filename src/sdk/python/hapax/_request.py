@@ -178,7 +178,7 @@ def _unordered(items: Iterable[Any], at: str, notes: list[_Note]) -> list[Any]:
 def _decimal_form(value: Decimal) -> str:
     """One spelling for equal amounts. `Decimal.normalize` would round to the precision of the context."""
     if type(value) is not Decimal:  # A subclass, or a proxy.
-        value = Decimal(value.as_tuple())
+        value = Decimal(cast(Any, value).as_tuple())
     if not value.is_finite():
         return str(value)
     if not value:
