@@ -93,7 +93,7 @@ def _take(idle: list[tuple[float, Connection]]) -> Connection | None:
         used, connection = idle.pop()
     except IndexError:
         return None
-    if now() - used < _IDLE_TIMEOUT_S:
+    if now() - used < _IDLE_TIMEOUT_S and connection.is_quiet():
         return connection
     connection.close()
     return None

@@ -6,6 +6,7 @@ exceptions are used here as it uses them."""
 import contextlib
 import re
 import socket
+import ssl
 from http.client import BadStatusLine, HTTPException, IncompleteRead, RemoteDisconnected
 from typing import Final, NamedTuple
 
@@ -37,15 +38,22 @@ class Connection:
     def close(self) -> None:
         self._socket.close()
 
+    def is_quiet(self) -> bool:
+        """Whether nothing has come since the last response: no bytes, which would pass for the next one, and no close."""
+        self._socket.setblocking(False)
+        try:
+            self._socket.recv(1)
+        except OSError as error:
+            return isinstance(error, (BlockingIOError, ssl.SSLWantReadError))
+        return False
+
     def ask(self, target: str, fields: dict[str, str], body: bytes, within: float) -> Response:
         """POST, or GET if there is no body. Raises OSError, ValueError or HTTPException."""
         if _UNSENDABLE.search("".join((target, *fields.values()))):
             raise ValueError("the address or the token has a line break, or a character that is not ASCII")
         lines = "".join([f"{name}: {value}\r\n" for name, value in fields.items()])
         head = f"{'POST' if body else 'GET'} {target} HTTP/1.1\r\nHost: {self._host}\r\n{lines}Content-Length: {len(body)}\r\n\r\n"
-        # Setting it is a system call, and most calls have the same time.
-        if (timeout := max(round(within, 2), 0.001)) != self._socket.gettimeout():
-            self._socket.settimeout(timeout)
+        self._socket.settimeout(max(within, 0.001))
         # Each response has its own buffer, so that bytes which follow it are not taken for the answer to the next call.
         self._reader = self._socket.makefile("rb")
         with self._reader:

@@ -31,6 +31,19 @@ class Balancer(BaseHTTPRequestHandler):
         self.wfile.write(b"HTTP/1.1 %d X\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body))
 
 
+class Counter(BaseHTTPRequestHandler):
+    """Numbers its answers."""
+
+    protocol_version = "HTTP/1.1"
+
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        body = json.dumps({"reply": "state", "number": len(self.server.sent)}).encode()
+        response = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
+        self.server.sent.append((self.connection, response))
+        self.wfile.write(response)
+
+
 class Resetter(socketserver.BaseRequestHandler):
     """Sends the next of its server's `alerts`, if any, and resets the connection, as a close with unread bytes does."""
 
@@ -86,6 +99,20 @@ class Connections(unittest.TestCase):
         self.addCleanup(server.shutdown)
         server.first, server.refusal = None, (503, "unavailable")
         self.assertEqual(hapax.Client(f"http://127.0.0.1:{server.server_port}").call("get", "a", "b"), {"reply": "state"})
+
+    def test_an_answer_that_comes_again_between_two_calls_is_not_the_next_one(self):
+        server = ThreadingHTTPServer(("127.0.0.1", 0), Counter)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        server.sent, client = [], hapax.Client(f"http://127.0.0.1:{server.server_port}")
+        self.assertEqual([client.call("get", "a", "b")["number"] for _ in range(2)], [0, 1])
+        (first, _), (second, response) = server.sent
+        self.assertIs(first, second)
+
+        second.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        second.sendall(response)
+        self.assertEqual(client.call("get", "a", "b")["number"], 2)
 
     def test_a_wrong_address_has_a_hint_and_is_no_outage(self):
         plain, secure = os.environ["HAPAX_NODES"], os.environ["HAPAX_SECURE_NODE"]
