@@ -12,9 +12,10 @@
 use super::cache::Cache;
 use super::compaction::{Decision, decide_record};
 use super::room::BatchSize;
-use super::scan::{PendingRows, merge_newest};
+use super::scan::{PendingRows, Ranges};
 use crate::address_map::AddressMap;
 use hapax_core::{Address, LogTime, Record, State};
+use std::collections::BTreeSet;
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
@@ -30,9 +31,19 @@ pub(crate) struct Overlay {
     ended_bytes: usize,
     writing: Option<Arc<Changed>>,
     writing_bytes: usize,
+    /// Only pages need an order, so it exists from the first page until a job ends.
+    order: Option<Order>,
     cache: Cache,
     /// The number of finished jobs.
     retired: u64,
+}
+
+/// The addresses of all pending changes.
+#[derive(Debug)]
+struct Order {
+    sorted: BTreeSet<Address>,
+    /// The next page sorts these in, so that apply does not pay for it.
+    added: Vec<Address>,
 }
 
 /// The result of a look-up in the overlay.
@@ -55,6 +66,7 @@ impl Overlay {
             ended_bytes: 0,
             writing: None,
             writing_bytes: 0,
+            order: None,
             cache: Cache::new(cache_bytes_max),
             retired: 0,
         }
@@ -114,6 +126,9 @@ impl Overlay {
             Entry::Vacant(entry) => {
                 let writing = self.writing.as_ref().and_then(|job| job.get(entry.key()).cloned());
                 let known = writing.or_else(|| self.cache.get(entry.key()).map(Some));
+                if let Some(order) = &mut self.order {
+                    order.added.push(entry.key().clone());
+                }
                 entry.insert(record);
                 known
             }
@@ -183,6 +198,7 @@ impl Overlay {
     /// Ends the job: the engine has its changes. Returns it, so that it can be dropped outside any lock.
     pub(crate) fn retire(&mut self) -> Option<Arc<Changed>> {
         self.writing_bytes = 0;
+        self.order = None;
         self.retired += 1;
         self.writing.take()
     }
@@ -223,30 +239,24 @@ impl Overlay {
         changes.filter(|(_, record)| record.is_some()).map(|(address, _)| address)
     }
 
-    /// Up to `rows_max` pending rows for whose keys `is_in` holds, in order, the newest for each address, and whether there are more.
-    /// Scans all pending changes and sorts the result: their number is bounded, and only pages need their order.
-    pub(crate) fn range(&self, is_in: impl Fn(&[u8]) -> bool, rows_max: usize) -> PendingRows {
-        let first = |job: &Changed| first_rows(job, &is_in, rows_max.saturating_add(1)).into_iter();
-        let writing = self.writing.iter().flat_map(|job| first(job));
-        let mut merged = merge_newest(first(&self.changed), writing);
-        let rows = merged.by_ref().take(rows_max).collect();
-        (rows, merged.next().is_some())
-    }
-}
+    /// Up to `rows_max` pending rows in these ranges, in order, the newest for each address, and whether there are more.
+    pub(crate) fn range(&mut self, ranges: &Ranges, rows_max: usize) -> PendingRows {
+        let mut order = self.order.take().unwrap_or_else(|| {
+            let writing = self.writing.iter().flat_map(|job| job.keys());
+            Order { sorted: self.changed.keys().chain(writing).cloned().collect(), added: Vec::new() }
+        });
+        order.sorted.extend(order.added.drain(..));
 
-/// The first `rows_max` rows of a range, in order.
-fn first_rows(
-    job: &Changed,
-    is_in: impl Fn(&[u8]) -> bool,
-    rows_max: usize,
-) -> Vec<(Address, Option<Arc<Record>>)> {
-    let mut rows: Vec<_> = job.iter().filter(|(address, _)| is_in(address.canonical())).collect();
-    if rows.len() > rows_max {
-        rows.select_nth_unstable_by_key(rows_max, |(address, _)| *address);
+        let addresses = ranges.bounds().flat_map(|bounds| order.sorted.range::<[u8], _>(bounds));
+        let mut rows: Vec<_> = addresses
+            .filter_map(|address| Some((address.clone(), self.change(address)?)))
+            .take(rows_max.saturating_add(1))
+            .collect();
+        let has_more = rows.len() > rows_max;
         rows.truncate(rows_max);
+        self.order = Some(order);
+        (rows, has_more)
     }
-    rows.sort_unstable_by_key(|(address, _)| *address);
-    rows.into_iter().map(|(address, record)| (address.clone(), record.clone())).collect()
 }
 
 /// The estimated memory use of an entry, bytes.
@@ -284,7 +294,6 @@ pub(super) mod tests {
         Blob, Fields, Fingerprint, Key, LogTime, Nonce, Operation, Policy, Principal, State, Tenant, Terms,
         Token,
     };
-    use std::ops::Bound;
 
     pub(in crate::records) fn address() -> Address {
         let (tenant, operation) = (Tenant::new("t").expect("valid"), Operation::new("o").expect("valid"));
@@ -402,21 +411,39 @@ pub(super) mod tests {
         (0..200).filter(|n| n % 3 == 0).for_each(|n| put(&mut overlay, n, (n % 4 != 0).then(|| record(2))));
         for (from, to) in [(0, 200), (10, 150), (50, 51), (60, 60)] {
             let (from, to) = (numbered(from), numbered(to));
-            let range = (Bound::Excluded(from.canonical()), Bound::Excluded(to.canonical()));
+            let ranges = Ranges::between(Some(from.canonical()), Some(to.canonical()));
             let all: Vec<_> = expected
                 .iter()
-                .filter(|(address, _)| **address > from && **address < to)
+                .filter(|(address, _)| **address > from && **address <= to)
                 .map(|(address, record)| (address.clone(), record.clone()))
                 .collect();
             for rows_max in
                 [0, 1, 2, 3, 10, all.len().saturating_sub(1), all.len(), all.len() + 1, usize::MAX]
             {
-                let (rows, has_more) =
-                    overlay.range(|key| std::ops::RangeBounds::<[u8]>::contains(&range, key), rows_max);
+                let (rows, has_more) = overlay.range(&ranges, rows_max);
                 assert_eq!(rows, all[..rows_max.min(all.len())], "{rows_max} of {}", all.len());
                 assert_eq!(has_more, rows_max < all.len());
             }
         }
+    }
+
+    #[test]
+    fn a_page_has_what_changed_since_the_last_page_and_not_what_was_written() {
+        let mut overlay = Overlay::new(10_000);
+        let page = |overlay: &mut Overlay| overlay.range(&Ranges::between(None, None), 10).0;
+        let row = |n, version| (numbered(n), Some(record(version)));
+        overlay.put(numbered(2), Some(record(1)));
+        assert_eq!(page(&mut overlay), [row(2, 1)]);
+
+        overlay.put(numbered(3), Some(record(1)));
+        let _job = overlay.take();
+        overlay.put(numbered(1), Some(record(2)));
+        overlay.put(numbered(2), Some(record(2)));
+        assert_eq!(page(&mut overlay), [row(1, 2), row(2, 2), row(3, 1)]);
+
+        overlay.put(numbered(4), None);
+        overlay.retire();
+        assert_eq!(page(&mut overlay), [row(1, 2), row(2, 2), (numbered(4), None)]);
     }
 
     /// Cached values must be updated, however large the job is; the rest of a large job must not evict what readers

@@ -28,29 +28,6 @@ pub struct PageSize {
     pub bytes: usize,
 }
 
-/// Merges two ascending sequences; if both have a key, the value of `newer` wins.
-pub(crate) fn merge_newest<K: Ord, V>(
-    newer: impl Iterator<Item = (K, V)>,
-    older: impl Iterator<Item = (K, V)>,
-) -> impl Iterator<Item = (K, V)> {
-    let (mut newer, mut older) = (newer.peekable(), older.peekable());
-    std::iter::from_fn(move || {
-        let order = match (newer.peek(), older.peek()) {
-            (Some(new), Some(old)) => new.0.cmp(&old.0),
-            (Some(_), None) => std::cmp::Ordering::Less,
-            (None, _) => std::cmp::Ordering::Greater,
-        };
-        match order {
-            std::cmp::Ordering::Less => newer.next(),
-            std::cmp::Ordering::Greater => older.next(),
-            std::cmp::Ordering::Equal => {
-                older.next();
-                newer.next()
-            }
-        }
-    })
-}
-
 /// The addresses that a scan covers: ranges of canonical bytes, from the first up to the second. They ascend, and none
 /// is empty.
 pub(crate) struct Ranges(Vec<(Vec<u8>, Vec<u8>)>);

@@ -389,24 +389,26 @@ impl ShardRecords {
 
     fn page(&self, ranges: Ranges, size: PageSize) -> Result<(ScanPage, AppliedMeta), StoreError> {
         let rows_max = size.rows.max(1).saturating_mul(SCAN_PENDING_FACTOR);
-        let (view, (pending, applied)) = self.view_with(|state| {
-            (state.overlay.range(|key| ranges.contains(key), rows_max), state.applied.clone())
-        })?;
+        let (view, (pending, applied)) =
+            self.view_with(|state| (state.overlay.range(&ranges, rows_max), state.applied.clone()))?;
         Ok((scan::page(pending, ranges.rows(view), size)?, applied))
     }
 
     /// A view of the engine, and what `read` returns for a state whose pending changes have all that the view lacks.
-    fn view_with<T>(&self, read: impl FnOnce(&State) -> T) -> Result<(Arc<dyn EngineView>, T), StoreError> {
+    fn view_with<T>(
+        &self,
+        read: impl FnOnce(&mut State) -> T,
+    ) -> Result<(Arc<dyn EngineView>, T), StoreError> {
         loop {
             let (space, ticket) = {
                 let state = self.state.lock();
                 (Arc::clone(&state.space), state.overlay.ticket())
             };
             let view = space.view()?;
-            let state = self.state.lock();
+            let mut state = self.state.lock();
             // No job ended meanwhile: whatever the view lacks is still pending.
             if state.overlay.ticket() == ticket {
-                return Ok((view, read(&state)));
+                return Ok((view, read(&mut state)));
             }
         }
     }
