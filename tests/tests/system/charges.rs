@@ -2,9 +2,11 @@
 
 use anyhow::{Result, bail, ensure};
 use hapax_client::{
-    Address, ClaimReply, ClaimRequest, Client, CompleteReply, Outcome, OutcomeClass, Payload, Token, address,
-    fingerprint, request::CompleteAsk,
+    Address, ClaimReply, ClaimRequest, Client, CompleteReply, Error, ErrorCode, Outcome, OutcomeClass,
+    Payload, Token, address, fingerprint, request::CompleteAsk,
 };
+use hapax_tests::until;
+use std::time::Duration;
 
 pub(crate) fn charge(key: &str) -> Result<Address> {
     Ok(address("acme", "payments.charge", key)?)
@@ -18,6 +20,21 @@ pub(crate) async fn granted(client: &Client, address: &Address) -> Result<Token>
     match client.claim(claim(address)).await?.reply {
         ClaimReply::Granted(granted) => Ok(granted.token),
         other => bail!("{other:?}"),
+    }
+}
+
+/// Why a claim is not taken. The client repeats it until its deadline, which may cut the last copy short: that says nothing.
+pub(crate) async fn refusal(client: &Client, key: &str) -> Result<Error> {
+    let claim = claim(&charge(key)?);
+    let answered = until("an answer", Duration::from_secs(60), async || {
+        match client.within(Duration::from_secs(2)).claim(claim.clone()).await {
+            Err(error) if error.code() == ErrorCode::Deadline => Err(error.to_string()),
+            answer => Ok(answer),
+        }
+    });
+    match answered.await? {
+        Ok(replied) => bail!("{key}: {:?}", replied.reply),
+        Err(error) => Ok(error),
     }
 }
 

@@ -1,6 +1,6 @@
 //! One cluster id, one serving cluster: `hapax init`, wiped founders, and restores on several nodes.
 
-use crate::charges::{charge, claim, keep, kept};
+use crate::charges::{charge, claim, keep, kept, refusal};
 use anyhow::{Context as _, Result, ensure};
 use hapax_client::{Client, ClientConfig, ErrorCode};
 use hapax_tests::{Spec, TestCluster, program, until};
@@ -150,8 +150,8 @@ async fn a_wiped_founder_that_an_operator_founded_again_stops_and_lists_its_keys
     cluster.ready(0).await?;
     let misled = client_of(&cluster, 0).await?;
     keep(&misled, "order-991").await?;
-    let refused = client.within(Duration::from_secs(1)).claim(claim(&charge("order-992")?)).await;
-    ensure!(refused.as_ref().is_err_and(|error| error.code() == ErrorCode::Unavailable), "{refused:?}");
+    let error = refusal(&client, "order-992").await?;
+    ensure!(error.code() == ErrorCode::Unavailable, "{error}");
 
     (1..3).try_for_each(|i| cluster.launch(i))?;
     says(&cluster, 0, STOPPED).await?;

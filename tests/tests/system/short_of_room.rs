@@ -1,6 +1,6 @@
 //! Disks that run out of room or stand still: what was begun can be ended, and who can write leads.
 
-use crate::charges::{charge, claim, complete, granted};
+use crate::charges::{charge, claim, complete, granted, refusal};
 use anyhow::{Result, ensure};
 use hapax_client::{
     ClaimReply, CompleteReply, ErrorCode, ReleaseReply, RenewReply,
@@ -23,8 +23,7 @@ async fn what_is_held_is_ended_on_full_disks(nodes: usize) -> Result<()> {
     for i in 0..nodes {
         cluster.order_now(i, |orders| orders.disk.full = true).await?;
     }
-    let refused = client.within(Duration::from_secs(2)).claim(claim(&charge("new")?)).await;
-    let Err(error) = refused else { anyhow::bail!("a new claim was taken: {refused:?}") };
+    let error = refusal(&client, "new").await?;
     ensure!(error.code() == ErrorCode::Unavailable && error.is_definite(), "{error}");
 
     let reply = client.complete(complete(&charge("charged")?, charged, "paid")).await?.reply;

@@ -1,7 +1,7 @@
 //! A disk that is full: writes are refused as definite, reads go on, nothing is lost, and writes go
 //! on once there is room.
 
-use super::{charge, claim, keep, kept};
+use crate::charges::{keep, kept, refusal};
 use anyhow::{Result, ensure};
 use hapax_client::{Client, ErrorCode};
 use hapax_tests::bad_machines::disks::{Small, fill};
@@ -12,18 +12,7 @@ use std::time::Duration;
 const RECORDS: usize = 40;
 
 async fn refused(client: &Client, key: &str) -> Result<()> {
-    let claim = claim(&charge(key)?);
-    // The client repeats a refused call until its deadline, which may cut the last one short.
-    let answered = until("an answer", Duration::from_secs(60), async || {
-        match client.within(Duration::from_secs(3)).claim(claim.clone()).await {
-            Err(error) if error.code() == ErrorCode::Deadline => Err(error.to_string()),
-            answer => Ok(answer),
-        }
-    });
-    let error = match answered.await? {
-        Ok(replied) => anyhow::bail!("{key}: {:?}", replied.reply),
-        Err(error) => error,
-    };
+    let error = refusal(client, key).await?;
     ensure!([ErrorCode::Unavailable, ErrorCode::Overloaded].contains(&error.code()), "{error}");
     ensure!(error.is_definite(), "nothing was done, and that is known: {error}");
     Ok(())
