@@ -68,7 +68,7 @@ def main() -> None:
     arguments = parser().parse_args()
     if not all(0 < it < math.inf for it in (arguments.seconds, arguments.rounds, arguments.scale)):
         parser().error("--seconds, --rounds and --scale must be more than 0")
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # A SystemExit would pass for the failure of one build.
 
     with tempfile.TemporaryDirectory(prefix="hapax-interfaces-") as directory, contextlib.ExitStack() as running:
         stand = Stand(arguments.work, Path(directory), running, arguments.seconds, arguments.scale)
