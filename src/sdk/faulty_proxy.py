@@ -6,7 +6,8 @@ with `*`, else they pass. After a fault the same verb must come again with the s
 
 `overtaken` passes a renewal with `seq` 1 on when another one was answered, or after a second without one. `refused` gives
 the node's answer with status 409. `plain` passes a claim on without `mark`, so that the first renewal is the mark. `redated` lets a
-verdict find its doubt dated later than it says.
+verdict find its doubt dated later than it says. `doubled` sends the last answer to this verb and key once more, and every
+later answer on that connection is one behind.
 """
 
 import http.client
@@ -38,6 +39,7 @@ ANSWERS = {
 #: After these, the next request of the verb is another one.
 ANSWERED = ("pass", "plain", "stale", "overtaken", "refused", "conflict", "unmarked", "unknown_member", "superseded", "shadow",
             "redated")
+CALL_HEADER = "Hapax-Call"
 
 
 class Proxy(ThreadingHTTPServer):
@@ -48,6 +50,7 @@ class Proxy(ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.node, self.lock = node, threading.Lock()
         self.seen: dict[tuple[str, str], tuple[int, object]] = {}
+        self.last: dict[tuple[str, str], tuple[int, bytes, str | None]] = {}
         self.answered: defaultdict[tuple[str, str], threading.Event] = defaultdict(threading.Event)
 
     def fault(self, case: str, faults: str, verb: str, body: bytes) -> str:
@@ -67,6 +70,7 @@ class Proxy(ThreadingHTTPServer):
 class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     server: Proxy
+    behind: tuple[int, bytes, str | None] | None = None
 
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"]))
@@ -86,17 +90,25 @@ class Handler(BaseHTTPRequestHandler):
         if fault in ("hang", "lose_request"):
             return self.cut()
         status, answer, reaches_node = ANSWERS.get(fault, (400, problem("the body has changed", True), fault != "changed"))
+        call = None
         if reaches_node:
             connection = http.client.HTTPConnection(*self.server.node)
-            connection.request("POST", "/" + path, body, {"Content-Type": "application/json"})
+            passed = {name: self.headers[name] for name in ("Content-Type", CALL_HEADER) if name in self.headers}
+            connection.request("POST", "/" + path, body, passed)
             response = connection.getresponse()
-            given = response.status, response.read()
+            given, call = (response.status, response.read()), response.getheader(CALL_HEADER)
             connection.close()
             if fault not in ANSWERS:
                 status, answer = (409 if fault == "refused" else given[0]), given[1]
         if fault == "lose_answer":
             return self.cut()
+        subject, own = (verb, str(json.loads(body or b"{}").get("key"))), (status, answer, call)
+        if earlier := self.server.last[subject] if fault == "doubled" else self.behind:
+            (status, answer, call), self.behind = earlier, own
+        self.server.last[subject] = own
         self.send_response(status)
+        if call:
+            self.send_header(CALL_HEADER, call)
         self.send_header("Content-Length", str(len(answer)))
         self.end_headers()
         self.wfile.write(answer[: len(answer) // 2] if fault == "half" else answer)

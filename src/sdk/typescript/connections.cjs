@@ -5,7 +5,7 @@
  * `fetch` takes no certificates, and several times the processor time.
  */
 "use strict";
-const { fs: { existsSync, readFileSync }, http, https, path: { join }, tls, url: { urlToHttpOptions } } = require("./builtins.cjs");
+const { crypto: { randomUUID }, fs: { existsSync, readFileSync }, http, https, path: { join }, tls, url: { urlToHttpOptions } } = require("./builtins.cjs");
 
 /** @import { Stop } from "./stop.cjs" */
 
@@ -52,9 +52,16 @@ function sender(node, directory) {
     new Promise((resolve, reject) => {
       stop.throwIfStopped();
       const token = directory && read(directory, "token");
-      const headers = token ? { ...fields, Authorization: `Bearer ${token.trim()}` } : fields;
+      const call = randomUUID();
+      const headers = { ...fields, "Hapax-Call": call, ...(token && { Authorization: `Bearer ${token.trim()}` }) };
       const asked = request({ hostname, port, path: base + path, method: body === undefined ? "GET" : "POST", headers, agent }, (response) => {
-        const { "hapax-leader": leader, "hapax-rank": rank } = /** @type {Record<string, string | undefined>} */ (response.headers);
+        const given = /** @type {Record<string, string | undefined>} */ (response.headers);
+        // A proxy's own answers name no call.
+        const { "hapax-leader": leader, "hapax-rank": rank, "hapax-call": answered = call } = given;
+        if (answered !== call) {
+          asked.destroy();
+          return reject(new Error("it gave the answer to another call: check the proxy before the node"));
+        }
         /** @type {Buffer[]} */
         const parts = [];
         response.on("data", (part) => parts.push(part));

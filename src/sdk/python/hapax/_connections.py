@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import socket
+from http.client import HTTPException
 from typing import Any, Final, NamedTuple
 from urllib.parse import SplitResult
 
@@ -57,8 +58,11 @@ class Connections:
         connection = _take(idle) or self._connect(node, min(within, _CONNECT_TIMEOUT_S))
         try:
             trace = {"traceparent": traceparent} if traceparent else {}
-            fields = {"Content-Type": "application/json", **trace, **self._ranks.headers(), **headers(self._security)}
+            call = os.urandom(8).hex()
+            fields = {"Content-Type": "application/json", "Hapax-Call": call, **trace, **self._ranks.headers(), **headers(self._security)}
             status, fields, data, is_last = connection.ask(node.path + path, fields, body, until - now())
+            if fields.get("hapax-call", call) != call:  # A proxy's own answers name no call.
+                raise HTTPException("it gave the answer to another call: check the proxy before the node")
         except BaseException:
             connection.close()
             _close_all(idle)  # The node may have closed them all, as when it restarts.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -24,7 +25,11 @@ const (
 	maxReply       = 16 << 20
 
 	statusInBody = -1 // of an answer in a batch
+
+	callHeader = "Hapax-Call" // A node repeats it, and a proxy's own answers lack it.
 )
+
+var errOtherCall = errors.New("it gave the answer to another call: check the proxy before the node")
 
 type request struct {
 	path        string
@@ -114,6 +119,9 @@ func (n *node) exchange(ctx context.Context, req request) (result exchanged) {
 	}
 	response, data, err := n.roundTrip(ctx, req)
 	result.mayBeSent, result.err = result.conn != nil || n.lent != nil, err
+	if errors.Is(err, errOtherCall) && result.conn != nil {
+		result.conn.Close()
+	}
 	if err == nil {
 		result.status, result.leader, result.data = response.StatusCode, response.Header.Get(leaderHeader), data
 	}
@@ -142,6 +150,8 @@ func (n *node) roundTrip(ctx context.Context, req request) (*http.Response, []by
 	if err != nil {
 		return nil, nil, err
 	}
+	call := rand.Text()
+	out.Header.Set(callHeader, call)
 	out.Header.Set("Content-Type", "application/json")
 	if req.traceparent != "" {
 		out.Header.Set("Traceparent", req.traceparent)
@@ -155,6 +165,9 @@ func (n *node) roundTrip(ctx context.Context, req request) (*http.Response, []by
 		return nil, nil, err
 	}
 	defer response.Body.Close()
+	if cmp.Or(response.Header.Get(callHeader), call) != call {
+		return nil, nil, errOtherCall
+	}
 	n.ranks.note(response.Header)
 	data, err := io.ReadAll(io.LimitReader(response.Body, maxReply))
 	return response, data, err
@@ -173,7 +186,7 @@ func judgeError(err error) (failure, error) {
 		return unusable, fmt.Errorf("%w: HAPAX_SECURITY_DIR must have this cluster's ca.crt, and the node's certificate must name this host", err)
 	case errors.As(err, new(tls.RecordHeaderError)):
 		return unusable, fmt.Errorf("%w: if the node has no TLS, use http in HAPAX_NODES", err)
-	case isSecurityError(err):
+	case isSecurityError(err), errors.Is(err, errOtherCall):
 		return unusable, err
 	case strings.Contains(err.Error(), "malformed HTTP"):
 		return unusable, errors.New("it does not speak HTTP: " + wrongPortHint)

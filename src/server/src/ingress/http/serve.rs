@@ -2,7 +2,7 @@
 //!
 //! Contract: beyond the limit of connections, a new one serves one call of a holder, or gets an error; see [`super::connection_slots`]. Each
 //! connection has at most 128 concurrent requests, and heads of at most 16 KiB; see [`super::timeouts`] for the time
-//! limits. A shutdown lets running requests finish.
+//! limits. A shutdown lets running requests finish. A response repeats the `Hapax-Call` of its request.
 
 use super::body::Room;
 use super::connection_slots::{Connection, ConnectionSlots};
@@ -12,7 +12,7 @@ use super::{Api, Backend, answer, router};
 use crate::telemetry::metrics::Metrics;
 use axum::Router;
 use axum::body::Body;
-use axum::http::Request;
+use axum::http::{HeaderName, Request};
 use hapax_host::env::Env;
 use hapax_host::listener::arrivals::{Arrival, Arrivals, PortLimits};
 use hapax_host::listener::next_connection;
@@ -32,6 +32,8 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
+/// The header by which a caller tells its own answer from one that a proxy has doubled or mixed up.
+const CALL: HeaderName = HeaderName::from_static("hapax-call");
 /// The maximum number of concurrent requests on an HTTP/2 connection.
 const STREAMS_MAX: u32 = 128;
 /// The maximum size of a request's head, bytes.
@@ -197,11 +199,15 @@ async fn serve(
     let router = TowerToHyperService::new(router);
     let service = service_fn(move |request: Request<Incoming>| {
         let in_flight = requests.begin();
+        let call = request.headers().get(CALL).cloned();
         let answer =
             answer(Arc::clone(&api), router.clone(), Arc::clone(&connection), request.map(Body::new));
         async move {
-            let answer = answer.await;
+            let mut answer = answer.await;
             drop(in_flight);
+            if let (Ok(response), Some(call)) = (&mut answer, call) {
+                response.headers_mut().insert(CALL, call);
+            }
             answer
         }
     });

@@ -207,6 +207,19 @@ async fn what_is_let_in() {
 }
 
 #[tokio::test]
+async fn an_answer_names_the_call_that_asks_for_it() {
+    let (_port, address) = start(Some(Arc::default())).await;
+    let release = r#"{"operation":"a","key":"k","token":"7"}"#;
+    let named = format!("{JSON}Hapax-Call: 5f3a\r\n");
+    for (line, body) in [("POST /v1/release", release), ("POST /v1/claim", "{}"), ("GET /readyz", "")] {
+        let answer = exchange(address, &request(line, &named, body)).await;
+        assert!(answer.contains("\r\nhapax-call: 5f3a\r\n"), "{answer}");
+        let answer = exchange(address, &request(line, JSON, body)).await;
+        assert!(!answer.contains("hapax-call"), "{answer}");
+    }
+}
+
+#[tokio::test]
 async fn before_the_node_serves_a_call_is_definitely_refused() {
     let (_port, address) = start(None).await;
     let answer = exchange(address, &request("POST /v1/claim", JSON, CLAIM)).await;

@@ -9,6 +9,7 @@ import java.net.http.HttpResponse;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.time.Duration;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
 
@@ -16,6 +17,8 @@ import java.util.function.Supplier;
 final class Transport {
     private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(2);
     private static final long RELOAD_INTERVAL_MS = 1000;
+    /** A node repeats it, and a proxy's own answers lack it. */
+    private static final String CALL_HEADER = "Hapax-Call";
 
     private record Connections(HttpClient http, Credentials credentials) {}
 
@@ -44,6 +47,8 @@ final class Transport {
         reloadIfDue();
         Connections connections = current;
         var request = HttpRequest.newBuilder(URI.create(node + call.path())).timeout(Duration.ofMillis(timeoutMs));
+        String name = Long.toHexString(ThreadLocalRandom.current().nextLong());
+        request.header(CALL_HEADER, name);
         if (call.body() != null) {
             request.header("Content-Type", "application/json").POST(BodyPublishers.ofByteArray(call.body()));
         }
@@ -59,6 +64,9 @@ final class Transport {
         long until = Clock.now() + timeoutMs;
         HttpClient http = lent == null ? connections.http : lent.get();
         return http.send(request.version(HttpClient.Version.HTTP_1_1).build(), head -> {
+            if (!head.headers().firstValue(CALL_HEADER).orElse(name).equals(name)) {
+                return new RefusedBody("it gave the answer to another call: check the proxy before the node");
+            }
             head.headers().firstValue(Ranks.HEADER).ifPresent(ranks::note);
             return new TimedBody(until);
         });
