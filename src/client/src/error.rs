@@ -56,10 +56,15 @@ impl Error {
         }
     }
 
-    /// Whether it only reports that the deadline passed before anything was done. The error of an earlier copy then
-    /// explains more.
-    pub(crate) fn is_only_late(&self) -> bool {
-        self.definite && self.code == ErrorCode::Deadline
+    /// What to report after the error of an `earlier` copy, which explains more than a deadline does.
+    pub(crate) fn after(self, earlier: Option<Self>) -> Self {
+        match earlier.filter(|_| self.code == ErrorCode::Deadline) {
+            Some(earlier) if self.definite => earlier,
+            Some(earlier) if earlier.code != ErrorCode::Deadline => {
+                Self { text: format!("{}; before that: {}", self.text, earlier.text), ..self }
+            }
+            _ => self,
+        }
     }
 
     /// The final error of a call. A caller cannot follow a redirect that led nowhere in time: to it, the shard is

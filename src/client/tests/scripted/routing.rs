@@ -130,6 +130,20 @@ async fn a_copy_that_was_only_too_late_does_not_hide_what_the_one_before_it_met_
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_copy_without_a_reply_in_time_tells_the_refusal_before_it() {
+    let mut copies = 0;
+    let world = World::new(1, 1, move |_| {
+        copies += 1;
+        let full = hapax_core::Refusal::definite(ErrorCode::Overloaded, "the disk is full");
+        if copies == 1 { Act::Reply(hapax_core::Reply::Error(full)) } else { Act::Silence }
+    });
+    let client = world.default_client().await;
+    let error = client.within(Duration::from_secs(1)).claim(claim("a")).await.expect_err("no reply");
+    assert_eq!((error.code(), error.is_definite()), (ErrorCode::Deadline, false), "{error}");
+    assert!(error.text().ends_with("; before that: the disk is full"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_table_sent_unasked_moves_later_calls() {
     let world = World::new(2, 1, |seen| if seen.node == 0 { Act::Silence } else { Act::Reply(spent()) });
     let client = world.default_client().await;
