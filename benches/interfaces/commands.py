@@ -96,20 +96,22 @@ def _split(file: Path, count: int, build: Build) -> Figure:
 
 
 def _console(file: Path, count: int, build: Build) -> Figure:
-    """Until it has listed all, which are in doubt."""
+    """Until it has shown the first screen of all, which are in doubt.
+
+    A screen sorts the whole list, and the page asks for fewer than this would. So until then a filter hides them all."""
     with _filled(file, build, "in_doubt") as nodes:
         command, env = [build.program, "--cluster", nodes.native, "console"], neutral_environment()
         with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, env=env) as console:
             try:
                 origin, _, token = next(console.stdout or iter(()), "").strip().partition("/#token=")
-                ask = json.dumps({"ask": "inbox", "tab": "", "query": {}, "offset": 0, "reload": False}).encode()
 
-                def inbox() -> Any:
+                def inbox(**query: int) -> Any:
+                    ask = json.dumps({"ask": "inbox", "tab": "", "query": query, "offset": 0, "reload": False}).encode()
                     with urlopen(Request(f"{origin}/api", ask, {"Origin": origin, "Authorization": f"Bearer {token}"})) as response:
                         return json.load(response)["answer"]
 
                 began = time.perf_counter()
-                until("the list", lambda: inbox()["all"] == count)
+                until("the list", lambda: inbox(older_ms=2**62)["all"] == count and inbox()["found"] == count)
                 return Figure(count / (time.perf_counter() - began))
             finally:
                 console.kill()
