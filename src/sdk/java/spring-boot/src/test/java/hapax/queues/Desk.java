@@ -31,7 +31,7 @@ public class Desk {
                 String body = new String(exchange.getRequestBody().readAllBytes(), UTF_8);
                 answer = ask(context, exchange.getRequestURI().getPath().split("/"), body);
             } catch (Exception e) {
-                answer = e.toString();
+                answer = e.getCause() == null ? e.toString() : e + ": " + e.getCause();
                 status = 500;
             }
             try (exchange) {

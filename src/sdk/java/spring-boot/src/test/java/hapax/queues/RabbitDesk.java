@@ -35,7 +35,9 @@ record RabbitDesk(ApplicationContext context) implements Desk.Broker {
         try (var connection = context.getBean(ConnectionFactory.class).createConnection();
                 var channel = connection.getDelegate().createChannel()) {
             for (Place place : Place.values()) {
-                if (context.getBean(AmqpAdmin.class).getQueueInfo(place.of(name)) != null) {
+                // RabbitMQ 3 shows a new quorum queue before it runs, and closes the connection that gets from it then.
+                var queue = context.getBean(AmqpAdmin.class).getQueueInfo(place.of(name));
+                if (queue != null && queue.getMessageCount() > 0) {
                     for (GetResponse message; (message = channel.basicGet(place.of(name), false)) != null;) {
                         texts.add(new String(message.getBody(), UTF_8));
                     }
