@@ -57,9 +57,10 @@ class Connections:
         until, idle = now() + within, self._idle.setdefault((os.getpid(), node), [])
         connection = _take(idle) or self._connect(node, min(within, _CONNECT_TIMEOUT_S))
         try:
-            trace = {"traceparent": traceparent} if traceparent else {}
             call = os.urandom(8).hex()
-            fields = {"Content-Type": "application/json", "Hapax-Call": call, **trace, **self._ranks.headers(), **headers(self._security)}
+            fields = {"Content-Type": "application/json", "Hapax-Call": call, **self._ranks.headers(), **headers(self._security)}
+            if traceparent:
+                fields["traceparent"] = traceparent
             status, fields, data, is_last = connection.ask(node.path + path, fields, body, until - now())
             if fields.get("hapax-call", call) != call:  # A proxy's own answers name no call.
                 raise HTTPException("it gave the answer to another call: check the proxy before the node")
