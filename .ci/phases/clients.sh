@@ -110,6 +110,7 @@ phase_consumers() {
     need_languages
     need_brokers
     build_debug
+    [ -z "${CELLS:-}" ] || echo "shortened: CELLS=$CELLS"
     src/sdk/check-frameworks consumers "$program"
 }
 
