@@ -15,6 +15,8 @@ phase_fixed_seeds() {
     target/debug/hapax-sim run --seeds 0..20
     target/debug/hapax-sim run --regions --seconds 40 --seeds 200..210
     target/debug/hapax-sim run --splits --seeds 0..6
+    # An old copy of a directory meets the map of a later split.
+    target/debug/hapax-sim run --splits --seeds 5000045..5000046
     target/debug/hapax-sim run --flows --splits --seconds 30 --seeds 0..4
     target/debug/hapax-sim run --flows --regions --seconds 30 --seeds 0..4
 }

@@ -57,6 +57,9 @@ pub async fn open(context: &Context, placement: &Placement, damaged: bool) -> Re
             Some(attempt) => {
                 restore::begin_child(&context.log, &context.records, attempt, seed, counting).await?
             }
+            // A child that was never recovered has had its seed. A directory without it is an old copy, and an empty seed would
+            // lead alone and grant the child's keys again.
+            None if is_first_group && seed.epoch == 0 => {}
             None => {
                 restore::recover(
                     &context.log,
