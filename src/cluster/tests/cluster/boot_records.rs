@@ -1,17 +1,20 @@
 //! Data directories that were set back in time or copied, and nodes that moved to another address.
 
-use crate::asks::{ask_node, claim, complete, token_of};
+use crate::asks::{ask_node, claim, claim_sent_at, complete, key_in, token_of};
 use crate::gate::Gate;
+use crate::growing::{self, EDIT_TIMEOUT};
 use crate::harness::{Cluster, Setup};
 use crate::node::{Home, Storage, TestNode};
 use crate::planning::set;
+use crate::recovery;
 use futures_util::FutureExt as _;
 use hapax_cluster::node::Readiness;
 use hapax_core::{META_SHARD, Reply};
 use hapax_raft::base::config::Timing;
 use hapax_raft::boot_record::Standing;
 use hapax_raft::shard::tasks::boot_exchange;
-use hapax_wire::map::{Change, SettingsUpdate};
+use hapax_store::log::GroupId;
+use hapax_wire::map::{Change, Map, SettingsUpdate};
 use hapax_wire::peer::BootRecord;
 use std::pin::pin;
 use std::sync::Arc;
@@ -233,6 +236,57 @@ async fn the_map_of_a_refused_copy_reaches_no_peer() {
     let settings = |cluster: &Cluster| cluster.node(1).node.map().settings;
     cluster.wait("the peer follows the node", |cluster| !settings(cluster).paused).await;
     assert!(settings(&cluster).moves < 5);
+}
+
+/// Recovers the only shard and splits it. Then starts the node of this shard's seed alone, on a copy from before both, with the
+/// newest map: a peer gives that to any node that asks.
+async fn check_that_a_copy_writes_no_seed(shard: u32) {
+    let mut cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
+    let copies: Vec<Storage> = cluster.homes.iter().map(copy).collect();
+    let node = Arc::clone(&cluster.node(0).node);
+    node.edit(&[recovery::order(&cluster, 0)], EDIT_TIMEOUT).await.unwrap();
+    growing::order(&cluster, 0, 2).await;
+    growing::grown(&cluster, 2).await;
+    cluster.wait("the seed has reported", |_| !node.map().row(shard).unwrap().is_moving()).await;
+
+    let key = key_in(shard, 2, "charge");
+    let charge = |cluster: &Cluster, i: usize, nonce| {
+        claim_sent_at(&key, nonce, cluster.node(i).node.context().env.clock.wall_ms())
+    };
+    let token = token_of(&cluster.ask(0, charge(&cluster, 0, 1)).await);
+    cluster.insist(0, complete(&key, token, "paid")).await;
+
+    let map = Map::clone(&node.map());
+    drop(node);
+    let seed = map.row(shard).unwrap().lineage.seed.unwrap().replica;
+    let i = cluster.homes.iter().position(|home| home.id == seed.node()).unwrap();
+    for i in 0..3 {
+        cluster.stop(i).await;
+    }
+    cluster.homes[i].storage = copies[i].clone();
+    cluster.start(i).await;
+    let node = &cluster.node(i).node;
+    node.context().map.take(map).await.unwrap();
+    let has_started =
+        |_: &Cluster| node.replicas().of(shard).is_some_and(|it| it.placement().replica == seed);
+    cluster.wait("the replica has started", has_started).await;
+
+    // A seed has a vote before it starts, and soon leads.
+    let log = cluster.node(i).log.group(GroupId { shard, replica: seed.as_u64() });
+    let has_seed = log.state().unwrap().vote.is_some();
+    assert!(!has_seed, "a second seed answers {:?}", cluster.insist(i, charge(&cluster, i, 2)).await);
+    let reply = ask_node(cluster.node(i), charge(&cluster, i, 2), 300).await.reply;
+    assert!(matches!(reply, Reply::Error(_)), "{reply:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_does_not_recover_a_shard_a_second_time() {
+    check_that_a_copy_writes_no_seed(0).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_does_not_begin_an_open_child_a_second_time() {
+    check_that_a_copy_writes_no_seed(1).await;
 }
 
 /// A node that was away meets the copy first, which dials it, and takes it for the one that it knew.

@@ -15,7 +15,7 @@ mod settings;
 pub use change::Change;
 pub use growth::{MapSplit, ShardsUpdate, SplitChange, SplitStage};
 pub use policies::{MapPolicies, POLICY_BYTES_MAX, PackedPolicies};
-pub use recovery::{Lineage, Seed};
+pub use recovery::{Lineage, Origin, Seed};
 pub use settings::{Settings, SettingsUpdate};
 
 use self::bytes::FORMAT;

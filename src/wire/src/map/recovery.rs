@@ -10,6 +10,7 @@ use crate::ClusterId;
 use crate::ids::{NodeId, ReplicaId};
 use bincode::{Decode, Encode};
 use hapax_core::regions::Losses;
+use hapax_core::split::Attempt;
 use hapax_core::{META_SHARD, Token, WallTime, shard_name};
 
 /// Incarnations that a recovery of the meta shard skips in each row: lost versions of the map may have used them.
@@ -57,6 +58,15 @@ pub struct Seed {
     pub epoch: u8,
     /// When it was ordered. Records from before may be missing.
     pub at: WallTime,
+}
+
+/// What a seed is written for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// It is the empty child of this split.
+    Split(Attempt),
+    /// It replaces a group that was lost.
+    Recovery,
 }
 
 impl Row {
@@ -141,6 +151,18 @@ impl Row {
 }
 
 impl Map {
+    /// The seed of a shard, while its node may still have to write it. A directory that lacks it later is an old copy: a second
+    /// seed would lead alone, and grant the shard's keys again. A restore writes its seeds before its node starts.
+    #[must_use]
+    pub fn due_seed(&self, shard: u32) -> Option<(Seed, Origin)> {
+        let row = self.row(shard)?;
+        let seed = row.lineage.seed?;
+        if row.lineage.old.is_empty() {
+            return Some((seed, Origin::Split(self.unopened(shard)?)));
+        }
+        (seed.replica.incarnation() >= row.arrived).then_some((seed, Origin::Recovery))
+    }
+
     pub(super) fn lose(&mut self, id: NodeId) {
         if let Some(node) = self.nodes.iter_mut().find(|node| node.id == id) {
             node.standing = Standing::Leaves;
@@ -243,7 +265,7 @@ impl Map {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::map::Change;
+    use crate::map::{Change, ShardsUpdate, SplitChange, SplitStage};
 
     const NOW: WallTime = WallTime(1_000);
 
@@ -271,6 +293,28 @@ mod tests {
         assert_eq!(recovered.with(&[recover(&map, 1)]), Ok(None));
         assert!(recovered.with(&[recover(&map, 2)]).is_err());
         assert!(map.with(&[recover(&map, 4)]).is_err(), "it has no replica");
+    }
+
+    #[test]
+    fn a_seed_is_due_until_it_has_reported_or_its_child_is_open() {
+        let origin = |map: &Map, shard| map.due_seed(shard).map(|(_, origin)| origin);
+        let split = |map: &Map, change| map.with_split(change).unwrap().unwrap();
+        assert_eq!(origin(&founded(), 0), None);
+
+        let recovered = founded().with(&[recover(&founded(), 1)]).unwrap().unwrap();
+        assert_eq!(origin(&recovered, 0), Some(Origin::Recovery));
+        let leave = Change::Move { shard: 0, from: Some(node(1).replica(1)), to: Some(node(2)) };
+        assert_eq!(origin(&recovered.with(&[leave]).unwrap().unwrap(), 0), Some(Origin::Recovery));
+
+        let report = Change::Moved { shard: 0, changed: recovered.rows[0].changed };
+        let reported = recovered.with(&[report]).unwrap().unwrap();
+        assert_eq!(origin(&reported, 0), None);
+
+        let ordered = split(&reported, SplitChange::Set(ShardsUpdate::to(2)));
+        let started = split(&ordered, SplitChange::Start { parent: 0, node: node(2) });
+        let attempt = started.unopened(1).unwrap();
+        assert_eq!(origin(&started, 1), Some(Origin::Split(attempt)));
+        assert_eq!(origin(&split(&started, SplitChange::Reached(attempt, SplitStage::Open)), 1), None);
     }
 
     #[test]

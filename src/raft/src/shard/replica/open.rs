@@ -14,12 +14,14 @@ use crate::shard::consensus::log_store::newest_stamped;
 use crate::shard::consensus::state::{AppliedState, ReplicaState};
 use crate::shard::context::Context;
 use crate::shard::replica::open_error::OpenError;
-use crate::shard::replica::{rebuild, restore};
+use crate::shard::replica::rebuild;
+use crate::shard::replica::restore::{self, SeedError};
 use hapax_core::command::FORMAT;
 use hapax_core::{META_SHARD, ShardState};
 use hapax_host::stop::StopFlag;
 use hapax_store::log::{GroupLog, LogError, LogPosition};
 use hapax_store::records::ShardRecords;
+use hapax_wire::map::Origin;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use tokio::sync::watch;
@@ -47,32 +49,8 @@ pub struct Opened {
 pub async fn open(context: &Context, placement: &Placement, damaged: bool) -> Result<Opened, OpenError> {
     let id = placement.log_group();
     let log = context.log.group(id);
-    let map = context.map.now();
-    let seed = map.row(id.shard).and_then(|row| row.lineage.seed);
-    if let Some(seed) = seed.filter(|seed| seed.replica == placement.replica && log.state().is_ok()) {
-        let may_have_routes = context.config.region.is_some() && id.shard != META_SHARD;
-        let counting = context.counting(id.shard);
-        let is_first_group = map.row(id.shard).is_some_and(|row| row.lineage.old.is_empty());
-        match map.unopened(id.shard).filter(|_| is_first_group) {
-            Some(attempt) => {
-                restore::begin_child(&context.log, &context.records, attempt, seed, counting).await?
-            }
-            // A child that was never recovered has had its seed. A directory without it is an old copy, and an empty seed would
-            // lead alone and grant the child's keys again.
-            None if is_first_group && seed.epoch == 0 => {}
-            None => {
-                restore::recover(
-                    &context.log,
-                    &context.records,
-                    &map,
-                    id.shard,
-                    seed,
-                    may_have_routes,
-                    counting,
-                )
-                .await?
-            }
-        }
+    if log.state().is_ok() {
+        write_seed(context, placement).await?;
     }
     let needed = match context.records.needed(&log) {
         Ok(needed) => needed,
@@ -99,6 +77,23 @@ pub async fn open(context: &Context, placement: &Placement, damaged: bool) -> Re
     }
     let newest = newest_stamped(&log)?;
     Ok(Opened { log, records, newest })
+}
+
+/// Writes the replica's first state, if it is a seed that the map still waits for. Any other replica without a log starts empty
+/// and without a membership, as it does on an old copy of the directory.
+async fn write_seed(context: &Context, placement: &Placement) -> Result<(), SeedError> {
+    let (map, shard) = (context.map.now(), placement.shard);
+    let (log, records, counting) = (&context.log, &context.records, context.counting(shard));
+    match map.due_seed(shard).filter(|(seed, _)| seed.replica == placement.replica) {
+        Some((seed, Origin::Split(attempt))) => {
+            restore::begin_child(log, records, attempt, seed, counting).await
+        }
+        Some((seed, Origin::Recovery)) => {
+            let may_have_routes = context.config.region.is_some() && shard != META_SHARD;
+            restore::recover(log, records, &map, shard, seed, may_have_routes, counting).await
+        }
+        None => Ok(()),
+    }
 }
 
 /// Drops the log from `applied` on if a later leader has replaced those entries. They were never committed. That leader
