@@ -2,9 +2,9 @@
 
 use super::middleware::Middleware;
 use super::time::{self, ClockChange, TimeFormat};
-use chrono_tz::Tz;
 use clap::{ArgGroup, Args};
 use hapax_server::text::values;
+use jiff::tz::TimeZone;
 use std::path::PathBuf;
 
 const VALUES: &str = "Reading values";
@@ -78,7 +78,7 @@ pub(crate) struct Meaning {
     pub(super) http_header: Vec<String>,
     /// Read times without a zone in this one, such as UTC or Europe/Berlin
     #[arg(long, value_name = "ZONE", value_parser = time::zone, help_heading = VALUES)]
-    pub(super) timezone: Option<Tz>,
+    pub(super) timezone: Option<TimeZone>,
     /// Read times as day-first, month-first, unix, unix-ms, spreadsheet, or by a pattern such as '%d.%m.%y %H:%M'
     #[arg(long, value_name = "FORMAT", value_parser = TimeFormat::parse, help_heading = VALUES)]
     pub(super) time_format: Option<TimeFormat>,

@@ -131,7 +131,7 @@ impl Mapping {
                 column.with_context(wrong)?.spelling = spelling;
             }
         }
-        let (format, zone) = (meaning.time_format.clone(), meaning.timezone);
+        let (format, zone) = (meaning.time_format.clone(), meaning.timezone.clone());
         let (times, replay_unchecked) =
             (Times { format, zone, clock_change: meaning.clock_change }, meaning.replay_unchecked);
         Ok(Self {

@@ -115,6 +115,16 @@ fn a_change_of_the_clocks_has_two_readings() {
 }
 
 #[test]
+fn a_zone_has_its_present_rules() {
+    let read =
+        |name| Times { zone: Some(time::zone(name).unwrap()), ..Times::default() }.read("2027-01-09 20:00");
+    // Its clocks have not gone back since March 2026.
+    assert_eq!(read("america/vancouver"), Times::default().read("2027-01-10 03:00Z"));
+    assert_eq!(read("utc"), Times::default().read("2027-01-09 20:00Z"));
+    assert!(time::zone("Etc/Unknown").is_err() && time::zone("Berlin").is_err());
+}
+
+#[test]
 fn a_key_has_the_bytes_of_its_row() {
     let key = |options: &str, id: &str| {
         let file = format!("m;id\nM-1;{id}\n");

@@ -4,8 +4,9 @@
 
 use crate::import::fault::{Fault, ambiguous, bad};
 use chrono::format::{Item, Parsed, StrftimeItems};
-use chrono::{DateTime, LocalResult, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, TimeZone as _};
-use chrono_tz::{OffsetName as _, Tz};
+use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime};
+use jiff::Timestamp;
+use jiff::tz::{TimeZone, TimeZoneDatabase};
 
 /// The start of 1980. An earlier time stands for "unknown", or has the wrong unit; its key would be dropped as too old.
 const EARLIEST_MS: u64 = 315_532_800_000;
@@ -53,16 +54,16 @@ pub(crate) enum ClockChange {
 }
 
 /// Parses the name of a time zone.
-pub(crate) fn zone(name: &str) -> Result<Tz, String> {
-    let found = chrono_tz::TZ_VARIANTS.iter().find(|zone| zone.name().eq_ignore_ascii_case(name));
-    found.copied().ok_or_else(|| "not a time zone, such as UTC or Europe/Berlin".to_owned())
+pub(crate) fn zone(name: &str) -> Result<TimeZone, String> {
+    let found = TimeZoneDatabase::bundled().get(name).ok().filter(|zone| !zone.is_unknown());
+    found.ok_or_else(|| "not a time zone, such as UTC or Europe/Berlin".to_owned())
 }
 
 /// Reads times.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Times {
     pub(crate) format: Option<TimeFormat>,
-    pub(crate) zone: Option<Tz>,
+    pub(crate) zone: Option<TimeZone>,
     pub(crate) clock_change: Option<ClockChange>,
 }
 
@@ -171,25 +172,15 @@ impl Times {
         let what = if abbreviation.is_some() { "only the abbreviation of a" } else { "no" };
         let no_zone =
             || ambiguous(format!("has {what} time zone: give --timezone, such as UTC or Europe/Berlin"));
-        let zone = self.zone.ok_or_else(no_zone)?;
-        let (earlier, later) = match zone.from_local_datetime(&local) {
-            LocalResult::Single(only) => (only, only),
-            LocalResult::Ambiguous(earlier, later) => (earlier, later),
-            LocalResult::None => {
-                // By the offsets of the day after and the day before.
-                let shifted = |days| {
-                    let shift = TimeDelta::days(days);
-                    zone.from_local_datetime(&local.checked_add_signed(shift)?)
-                        .earliest()?
-                        .checked_sub_signed(shift)
-                };
-                shifted(1).zip(shifted(-1)).ok_or_else(no_date)?
-            }
-        };
+        let zone = self.zone.as_ref().ok_or_else(no_zone)?;
+        let [earlier, later] = readings(zone, local).ok_or_else(no_date)?;
+        let has_name =
+            |time: Timestamp, name: &str| zone.to_offset_info(time).abbreviation().eq_ignore_ascii_case(name);
+        let zone = zone.iana_name().unwrap_or_default();
         let time = match (abbreviation, self.clock_change) {
             (Some(name), _) => [earlier, later]
                 .into_iter()
-                .find(|it| it.offset().abbreviation().is_some_and(|own| own.eq_ignore_ascii_case(name)))
+                .find(|time| has_name(*time, name))
                 .ok_or_else(|| ambiguous(format!("is not a time of {zone}: check --timezone")))?,
             (None, Some(ClockChange::Earlier)) => earlier,
             (None, Some(ClockChange::Later)) => later,
@@ -199,8 +190,15 @@ impl Times {
                 return Err(ambiguous(format!("{why}: give --clock-change earlier or later")));
             }
         };
-        Ok(time.timestamp_millis())
+        Ok(time.as_millisecond())
     }
+}
+
+/// The earlier and the later reading of a local time. They differ where the clocks change.
+fn readings(zone: &TimeZone, local: NaiveDateTime) -> Option<[Timestamp; 2]> {
+    let local = TimeZone::UTC.to_datetime(Timestamp::from_millisecond(at_offset(local, 0)).ok()?);
+    let time = zone.to_ambiguous_timestamp(local);
+    Some([time.earlier().ok()?, time.later().ok()?])
 }
 
 /// The order of day and month, if this text is a date in only one.
