@@ -17,7 +17,7 @@ use hapax_raft::base::own_replicas::Placement;
 use hapax_raft::base::read_permits::ReadPermits;
 use hapax_raft::log_time::clock_file::{self, ClockFile};
 use hapax_raft::log_time::clock_lag_file::ClockLagFile;
-use hapax_raft::map_edit::{EditError, edit, edit_with, read_newest};
+use hapax_raft::map_edit::{EditError, edit, edit_with, map_proof, read_newest};
 use hapax_raft::membership::moves;
 use hapax_raft::router::{Router, http_hint};
 use hapax_raft::shard::consensus::halts::Halts;
@@ -131,6 +131,7 @@ impl Node {
             routes: Arc::default(),
             splits: Mutex::default(),
             hints: Arc::new(|_| None),
+            prove_map: map_proof(Weak::new()),
             leader_changes: watch::Sender::new(0),
             shards: map.now().founded_shards(),
             map,
@@ -143,6 +144,7 @@ impl Node {
             observer,
         };
         let router = Arc::new_cyclic(|weak: &Weak<Router>| {
+            context.prove_map = map_proof(weak.clone());
             let weak = weak.clone();
             context.hints = Arc::new(move |shard| weak.upgrade()?.leader_hint(shard));
             Router::new(Arc::new(Replicas::new(Arc::new(context))))

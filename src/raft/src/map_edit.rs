@@ -6,6 +6,7 @@
 
 use crate::base::call::{Call, Caller, ReplySink};
 use crate::router::Router;
+use crate::shard::context::MapProof;
 use hapax_core::command::ForgetMode;
 use hapax_core::request::{ClaimAsk, CompleteAsk, ForgetAsk, GetAsk};
 use hapax_core::{
@@ -16,7 +17,7 @@ use hapax_wire::map::{Change, Map, MapError};
 use hapax_wire::version::{Addition, format_of};
 use parking_lot::Mutex;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -284,6 +285,20 @@ pub async fn prove(router: &Arc<Router>, version: u64) -> Result<(), EditError> 
         Reply::Error(refusal) => Err(unavailable(refusal)),
         other => Err(EditError::Unavailable(other.name().to_owned())),
     }
+}
+
+/// [`prove`] for the replicas, which the router owns.
+#[must_use]
+pub fn map_proof(router: Weak<Router>) -> MapProof {
+    Box::new(move |version| {
+        let router = router.upgrade();
+        Box::pin(async move {
+            prove(&router.ok_or("the node is stopping")?, version).await.map_err(|error| match error {
+                EditError::Unavailable(why) => why,
+                other => other.to_string(),
+            })
+        })
+    })
 }
 
 fn read(result: &Payload) -> Result<Map, Refusal> {

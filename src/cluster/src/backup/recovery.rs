@@ -76,7 +76,7 @@ pub async fn recover_meta(router: &Arc<Router>, version: u64) -> Result<(), Edit
     }
     let now = WallTime(context.env.clock.wall_ms());
     let recovered = context.map.now().recovered(context.config.node, now, context.env.random_u64())?;
-    if !context.map.take_if(recovered, |own| own == version).await? {
+    if !context.map.take_recovered(recovered, version).await? {
         return Err(
             MapError::Rule("the map has changed in the meantime: run the command again".to_owned()).into()
         );

@@ -289,6 +289,57 @@ async fn a_copy_does_not_begin_an_open_child_a_second_time() {
     check_that_a_copy_writes_no_seed(1).await;
 }
 
+/// Starts the first node alone on an old copy, with a map that still waits for its seed of this shard: a peer that was away has
+/// no newer one.
+async fn check_that_a_copy_carries_out_no_old_order(
+    cluster: &mut Cluster,
+    old: Storage,
+    ordered: Map,
+    shard: u32,
+) {
+    let seed = ordered.due_seed(shard).unwrap().0.replica;
+    cluster.stop(0).await;
+    cluster.homes[0].storage = old;
+    cluster.start(0).await;
+    let node = &cluster.node(0).node;
+    node.context().map.take(ordered).await.unwrap();
+
+    let has_started = || node.replicas().by_id(shard, seed.as_u64()).is_some();
+    let waits =
+        || node.replicas().troubles().iter().any(|(it, why)| it.replica == seed && why.contains("copy"));
+    cluster.wait("the node has decided", |_| has_started() || waits()).await;
+    assert!(!has_started(), "a second seed leads alone");
+    let log = cluster.node(0).log.group(GroupId { shard, replica: seed.as_u64() });
+    assert!(log.state().unwrap().vote.is_none());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_does_not_recover_a_shard_by_a_map_that_is_out_of_date() {
+    let mut cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
+    let old = copy(&cluster.homes[0]);
+    let ordered = cluster.node(0).node.edit(&[recovery::order(&cluster, 0)], EDIT_TIMEOUT).await.unwrap();
+    cluster.wait("the seed has reported", |it| it.node(0).node.map().due_seed(0).is_none()).await;
+    for i in 1..3 {
+        cluster.stop(i).await;
+    }
+    check_that_a_copy_carries_out_no_old_order(&mut cluster, old, Map::clone(&ordered), 0).await;
+}
+
+/// With a meta shard of its own, the copy would prove any map to itself.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_does_not_recover_the_meta_shard_a_second_time() {
+    let mut cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(3) }).await;
+    let old = copy(&cluster.homes[0]);
+    let ordered = recovery::meta_order(&cluster, 0);
+    for i in 1..3 {
+        cluster.cut_power(i, 1);
+    }
+    let node = &cluster.node(0).node;
+    assert!(node.context().map.take_recovered(ordered.clone(), node.map().version).await.unwrap());
+    cluster.wait("the seed has reported", |_| node.map().due_seed(META_SHARD).is_none()).await;
+    check_that_a_copy_carries_out_no_old_order(&mut cluster, old, ordered, META_SHARD).await;
+}
+
 /// A node that was away meets the copy first, which dials it, and takes it for the one that it knew.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_went_on_is_not_refused_for_a_copy_that_a_peer_met_first() {

@@ -12,6 +12,7 @@ use hapax_raft::base::config::NodeLimits;
 use hapax_raft::base::own_replicas::Placement;
 use hapax_raft::shard::replica::open::open;
 use hapax_raft::shard::replica::rebuild;
+use hapax_raft::shard::replica::restore::recover;
 use hapax_store::records::engine::RecordEngine as _;
 use hapax_store::records::{MemoryEngine, ShardRecords};
 use hapax_wire::map::{Change, PackedPolicies};
@@ -225,12 +226,12 @@ async fn the_records_of_a_recovery_are_counted_while_they_are_copied() {
     token_of(&cluster.ask(0, claim("kept", 1, 0)).await);
     let node = &cluster.node(0).node;
     let map = node.map().with(&[crate::recovery::order(&cluster, 0)]).unwrap().unwrap();
-    let replica = map.rows[0].lineage.seed.unwrap().replica;
+    let (context, seed) = (node.context(), map.rows[0].lineage.seed.unwrap());
     node.shutdown().await;
-    node.context().map.take(map).await.unwrap();
+    recover(&context.log, &context.records, &map, 0, seed, false, context.counting(0)).await.unwrap();
 
-    let opened =
-        open(node.context(), &Placement { shard: 0, replica, is_founder: false }, false).await.unwrap();
+    let placement = Placement { shard: 0, replica: seed.replica, is_founder: false };
+    let opened = open(context, &placement, false).await.unwrap();
     assert!(has_counts(&opened.records));
 }
 

@@ -3,7 +3,7 @@
 use crate::asks::{ask_node, claim, claim_sent_at, complete, get, token_of};
 use crate::harness::{Cluster, Setup};
 use hapax_cluster::backup::recovery::{inventory, recover_meta};
-use hapax_core::{LogTime, Reply, StateKind, WallTime};
+use hapax_core::{LogTime, META_SHARD, Reply, StateKind, WallTime};
 use hapax_raft::map_edit::prove;
 use hapax_raft::membership::moves::Decision;
 use hapax_wire::map::{Change, Map};
@@ -15,6 +15,12 @@ pub(crate) fn order(cluster: &Cluster, i: usize) -> Change {
     let (map, now) = (node.map(), LogTime(node.context().env.clock.wall_ms()));
     let from = node.replicas().placement(0).unwrap().replica;
     Change::Recover { shard: 0, seed: map.rows[0].next_seed(from.node(), Some(from), now.as_wall_time()) }
+}
+
+/// The map with which node `i` recovers the meta shard.
+pub(crate) fn meta_order(cluster: &Cluster, i: usize) -> Map {
+    let node = &cluster.node(i).node;
+    node.map().recovered(cluster.homes[i].id, WallTime(node.context().env.clock.wall_ms()), 1).unwrap()
 }
 
 async fn state(cluster: &Cluster, i: usize, key: &str) -> StateKind {
@@ -75,6 +81,20 @@ async fn a_seed_is_finished_after_the_node_has_stopped_while_writing_it() {
         assert_eq!(state(&cluster, 0, "kept").await, StateKind::Completed);
         assert_eq!(state(&cluster, 0, "first").await, StateKind::Claimed);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_meta_shard_is_recovered_after_a_power_cut_between_the_order_and_its_seed() {
+    let mut cluster = Cluster::form_with(Setup { shards: 1, ..Setup::of(1) }).await;
+    let node = &cluster.node(0).node;
+    node.shutdown().await;
+    assert!(node.context().map.take_recovered(meta_order(&cluster, 0), node.map().version).await.unwrap());
+    cluster.cut_power(0, 1);
+
+    cluster.start(0).await;
+    let map = || cluster.node(0).node.map();
+    cluster.wait("the seed has reported", |_| map().due_seed(META_SHARD).is_none()).await;
+    assert_eq!(map().row(META_SHARD).unwrap().epoch(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

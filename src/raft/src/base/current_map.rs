@@ -6,12 +6,12 @@
 use super::policies::ActivePolicies;
 use crate::base::atomic_file::{AtomicFileError, Kind};
 use crate::base::layout;
-use hapax_core::PolicyTable;
+use hapax_core::{META_SHARD, PolicyTable};
 use hapax_host::env::aside;
 use hapax_store::disk::Disk;
 use hapax_wire::ClusterId;
 use hapax_wire::ids::NodeId;
-use hapax_wire::map::{Map, MapError, Row};
+use hapax_wire::map::{Map, MapError, Row, Seed};
 use parking_lot::RwLock;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -20,6 +20,9 @@ use tokio::sync::{Notify, watch};
 
 const FILE_NAME: &str = "map";
 const KIND: Kind = Kind { magic: b"HAPAXMP\n", version: 1 };
+/// The seed of the meta shard's last recovery that this directory has ordered. It is on disk before the map that names it.
+const ORDER_FILE_NAME: &str = "recovery";
+const ORDER_KIND: Kind = Kind { magic: b"HAPAXRO\n", version: 1 };
 
 /// The newest map that this node has.
 pub struct CurrentMap {
@@ -128,17 +131,29 @@ impl CurrentMap {
     /// # Errors
     /// What the disk says; the old map counts then.
     pub async fn take(&self, map: Map) -> io::Result<()> {
-        self.take_if(map, |_| true).await.map(drop)
+        self.replace(map, None).await.map(drop)
     }
 
-    /// The same, if `expected` also holds for the version that it replaces; returns whether it was taken.
+    /// Takes a map with which this node recovers the meta shard, if it still has the version `from`; returns whether it did.
     ///
     /// # Errors
     /// As for [`CurrentMap::take`].
-    pub async fn take_if(&self, map: Map, expected: impl FnOnce(u64) -> bool) -> io::Result<bool> {
+    pub async fn take_recovered(&self, map: Map, from: u64) -> io::Result<bool> {
+        self.replace(map, Some(from)).await
+    }
+
+    /// The seed of the meta shard in the last map that this directory gave to [`CurrentMap::take_recovered`].
+    ///
+    /// # Errors
+    /// [`AtomicFileError`].
+    pub fn ordered_seed(&self) -> Result<Option<Seed>, AtomicFileError> {
+        ORDER_KIND.load(self.disk.as_ref(), &self.dir.join(ORDER_FILE_NAME))
+    }
+
+    async fn replace(&self, map: Map, recovered_from: Option<u64>) -> io::Result<bool> {
         let turn = Arc::clone(&self.saving).lock_owned().await;
         let own = self.now().version;
-        if map.version <= own || !expected(own) {
+        if map.version <= own || recovered_from.is_some_and(|from| from != own) {
             return Ok(false);
         }
         if map.has_diverged_from(&self.now()) {
@@ -154,6 +169,9 @@ impl CurrentMap {
         // The write continues if the caller gives up. It keeps the lock, or it could replace the file of a newer map.
         let saved = aside(move || {
             let _turn = turn;
+            if let Some((seed, _)) = recovered_from.and(map.due_seed(META_SHARD)) {
+                ORDER_KIND.save(disk.as_ref(), &dir.join(ORDER_FILE_NAME), &seed)?;
+            }
             save(disk.as_ref(), &dir, &map)?;
             tracing::info!(version = map.version, "the map of the cluster has changed");
             if let Some(policies) = policies {

@@ -17,6 +17,7 @@ use crate::shard::serve::LeaderHints;
 use crate::shard::serve::group_commit::GroupCommit;
 use crate::shard::serve::payload_memory::Payloads;
 use crate::transport::links::Links;
+use futures_util::future::BoxFuture;
 use hapax_core::META_SHARD;
 use hapax_core::formats::FormatRules;
 use hapax_core::regions::losses;
@@ -27,6 +28,9 @@ use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use tokio::sync::{Notify, watch};
+
+/// Proves that the map with this version is the newest, or says why it cannot. A newer one that it finds is taken.
+pub type MapProof = Box<dyn Fn(u64) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 
 /// State shared by all replicas of a node.
 pub struct Context {
@@ -76,6 +80,8 @@ pub struct Context {
     pub observer: Arc<dyn Observer>,
     /// The newest map of the cluster that this node has.
     pub map: CurrentMap,
+    /// Asks the meta shard whether it is the newest.
+    pub prove_map: MapProof,
     /// What this node knows of the cluster's history.
     pub cluster_history: ClusterHistoryFile,
     /// The routes, as the replicas of this node have applied them.

@@ -1,6 +1,7 @@
 //! One replica of one shard: its consensus, its applied state, and the tasks that serve it.
 
 pub mod become_leader;
+mod due_seed;
 pub mod early_election;
 pub mod expiry;
 pub mod hand_over;

@@ -14,14 +14,12 @@ use crate::shard::consensus::log_store::newest_stamped;
 use crate::shard::consensus::state::{AppliedState, ReplicaState};
 use crate::shard::context::Context;
 use crate::shard::replica::open_error::OpenError;
-use crate::shard::replica::rebuild;
-use crate::shard::replica::restore::{self, SeedError};
+use crate::shard::replica::{due_seed, rebuild};
+use hapax_core::ShardState;
 use hapax_core::command::FORMAT;
-use hapax_core::{META_SHARD, ShardState};
 use hapax_host::stop::StopFlag;
 use hapax_store::log::{GroupLog, LogError, LogPosition};
 use hapax_store::records::ShardRecords;
-use hapax_wire::map::Origin;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use tokio::sync::watch;
@@ -49,9 +47,7 @@ pub struct Opened {
 pub async fn open(context: &Context, placement: &Placement, damaged: bool) -> Result<Opened, OpenError> {
     let id = placement.log_group();
     let log = context.log.group(id);
-    if log.state().is_ok() {
-        write_seed(context, placement).await?;
-    }
+    due_seed::write(context, placement, &log).await?;
     let needed = match context.records.needed(&log) {
         Ok(needed) => needed,
         Err(error) => {
@@ -77,23 +73,6 @@ pub async fn open(context: &Context, placement: &Placement, damaged: bool) -> Re
     }
     let newest = newest_stamped(&log)?;
     Ok(Opened { log, records, newest })
-}
-
-/// Writes the replica's first state, if it is a seed that the map still waits for. Any other replica without a log starts empty
-/// and without a membership, as it does on an old copy of the directory.
-async fn write_seed(context: &Context, placement: &Placement) -> Result<(), SeedError> {
-    let (map, shard) = (context.map.now(), placement.shard);
-    let (log, records, counting) = (&context.log, &context.records, context.counting(shard));
-    match map.due_seed(shard).filter(|(seed, _)| seed.replica == placement.replica) {
-        Some((seed, Origin::Split(attempt))) => {
-            restore::begin_child(log, records, attempt, seed, counting).await
-        }
-        Some((seed, Origin::Recovery)) => {
-            let may_have_routes = context.config.region.is_some() && shard != META_SHARD;
-            restore::recover(log, records, &map, shard, seed, may_have_routes, counting).await
-        }
-        None => Ok(()),
-    }
 }
 
 /// Drops the log from `applied` on if a later leader has replaced those entries. They were never committed. That leader

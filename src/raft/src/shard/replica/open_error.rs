@@ -1,5 +1,6 @@
 //! Reasons why a replica does not run, as operators see them.
 
+use crate::base::atomic_file::AtomicFileError;
 use crate::base::codec;
 use crate::base::types::Types;
 use hapax_core::command::FORMAT;
@@ -14,6 +15,19 @@ pub enum OpenError {
     /// It is the first replica after a recovery, and cannot be written.
     #[error("the shard could not be recovered: {0}")]
     Seed(#[from] crate::shard::replica::restore::SeedError),
+    /// It is the first replica after a recovery, which may have been carried out already.
+    #[error(
+        "the recovery waits until the meta shard confirms it, since this data directory could be an old copy: {0}"
+    )]
+    Unproven(String),
+    /// It is the first replica of the meta shard after a recovery that another directory of this node has ordered.
+    #[error(
+        "this data directory did not order the recovery, so it is an old copy: see docs/runbooks/old-data-directory.md"
+    )]
+    NotOrdered,
+    /// It is the first replica of the meta shard after a recovery, whose order cannot be read.
+    #[error("the file `recovery` cannot be read: {0}. Run `hapax shard recover meta` again")]
+    Order(AtomicFileError),
     /// The log is damaged, or its disk failed.
     #[error(transparent)]
     Log(#[from] LogError),
