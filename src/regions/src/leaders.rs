@@ -164,7 +164,8 @@ pub(super) async fn commit_here(
     // One tenant may fill half of a queue, and several feeds share that.
     let part_max = (region.context().config.limits.queued_calls_per_shard / 8).max(1);
     let is_single = commands.len() == 1;
-    let ahead = replica.state().ahead().unwrap_or_default();
+    let has_records = commands.iter().any(|it| matches!(it.verb, Verb::Region(RegionVerb::Merge(_))));
+    let ahead = if has_records { replica.state().confirmed_ahead()? } else { Default::default() };
     let mut commands = commands.into_iter().map(|mut command| {
         if let Verb::Region(RegionVerb::Merge(merge)) = &mut command.verb
             && ahead.ms > 0

@@ -1,11 +1,14 @@
 //! Log time: never back, at the right pace whatever one clock says, and jumping only at a cold start.
 
-use crate::asks::{Connection, answer, ask_node, claim, claim_for, complete, token_of};
+use crate::asks::{Connection, address, answer, ask_node, claim, claim_for, complete, get, token_of};
 use crate::harness::{Cluster, Setup};
 use crate::node::Storage;
-use hapax_core::{LogTime, Reply};
+use hapax_core::portable::{Portable, PortableRequest, PortableSpent, PortableState};
+use hapax_core::request::ImportAsk;
+use hapax_core::{Ask, LogTime, Reply, StateKind};
 use hapax_raft::base::config::{NodeLimits, Timing};
 use hapax_raft::base::observe::Anomaly;
+use hapax_raft::log_time::readings::Readings;
 use hapax_wire::status::ShardRole;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -53,6 +56,25 @@ async fn stamps_never_go_back_over_transfers_and_restarts_with_clocks_an_hour_ap
     let passed = last.1.0 - first.0;
     let real = u64::try_from(started.elapsed().as_millis()).unwrap();
     assert!(passed <= real * 106 / 100, "{passed} ms of log time in {real} ms");
+}
+
+/// As just after an election, when the other nodes have not told their clocks yet.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_leaders_clock_alone_does_not_lengthen_an_import() {
+    let cluster = Cluster::form_with(one_shard(3)).await;
+    let (leader, at) = (cluster.leader_of(0).unwrap(), log_time(&cluster, 0, "first").await);
+    let forgotten_at = Some(at.after(DAY_MS.unsigned_abs()));
+    let state = PortableState::Spent(PortableSpent { class: None, at, forgotten_at });
+    let record = Portable { state, request: PortableRequest::Any, revisions: None, label: None, value: None };
+    let import =
+        Ask::Import(ImportAsk { address: address("old"), record, remember_ms: None, dry_run: false });
+
+    cluster.homes[leader].clock.set_wall_offset(-365 * DAY_MS);
+    *cluster.node(leader).node.context().readings.lock() = Readings::default();
+    assert_eq!(cluster.insist(leader, import).await, Reply::Imported(StateKind::Spent));
+
+    let Reply::State(view) = cluster.insist(leader, get("old", 0)).await else { panic!("no state") };
+    assert_eq!(view.until, forgotten_at);
 }
 
 /// How long a lease of 2 s lasts: at least, and at most.

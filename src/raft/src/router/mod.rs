@@ -307,8 +307,11 @@ impl Router {
                         claim.forgotten_at = Some(LogTime::ZERO);
                     }
                 }
-                if FormatRules::of(format).every_loss_is_a_gap() {
-                    self.note_gaps(shard, &mut command, (policies, known));
+                if FormatRules::of(format).every_loss_is_a_gap()
+                    && let Err(refusal) = self.note_gaps(shard, &mut command, (policies, known))
+                {
+                    self.answer_now(caller, shard, &call, Reply::Error(refusal));
+                    return None;
                 }
                 (Work::Command { command: Box::new(command), quota }, wait_ms)
             }
@@ -339,7 +342,7 @@ impl Router {
         shard: u32,
         command: &mut Command,
         (policies, known): (&Arc<ActivePolicies>, &KnownHistory),
-    ) {
+    ) -> Result<(), Refusal> {
         let replica = || self.replicas.of(shard);
         let wall = || WallTime(self.context().env.clock.wall_ms());
         match &mut command.verb {
@@ -368,12 +371,13 @@ impl Router {
                 if let Some(lag) = replica().and_then(|it| it.state().lag()) {
                     import.allow_for(lag);
                 }
-                if let Some(ahead) = replica().and_then(|it| it.state().far_ahead()) {
+                if let Some(ahead) = replica().map_or(Ok(None), |it| it.state().far_ahead())? {
                     import.record = import.record.clone().by_log_time(ahead);
                 }
             }
             _ => {}
         }
+        Ok(())
     }
 
     /// Whether a call is for a version of the map that the meta shard has lost. Answered as absent, it would prove an old map

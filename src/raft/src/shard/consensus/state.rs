@@ -22,8 +22,8 @@ use hapax_core::regions::{Gap, KnownGaps, Losses, ShardRoutes};
 use hapax_core::seen_doubt::GapsOver;
 use hapax_core::split::ShardSplit;
 use hapax_core::{
-    Address, Ahead, Change, ClockLag, Command, LogTime, Record, Reply, ShardState, State, Step, Verb,
-    WallTime, protect,
+    Address, Ahead, Change, ClockLag, Command, ErrorCode, LogTime, Record, Refusal, Reply, ShardState, State,
+    Step, Verb, WallTime, protect,
 };
 use hapax_host::env::Env;
 use hapax_host::stop::StopFlag;
@@ -166,18 +166,42 @@ impl ReplicaState {
         self.times().map(|(now, wall)| Ahead::between(now, wall))
     }
 
+    /// The same, for moving the deadlines of records that arrive.
+    ///
+    /// # Errors
+    /// `unavailable` while only this node's clock says that it is far: a wrong one would keep them for as long as its error.
+    pub fn confirmed_ahead(&self) -> Result<Ahead, Refusal> {
+        let median = self.median_wall_ms();
+        let ahead = self.times_by(median).map(|(now, wall)| Ahead::between(now, wall)).unwrap_or_default();
+        if median.is_none() && ahead.is_far() {
+            let why = "the leader's clock is behind log time, and the other nodes have not told theirs";
+            return Err(Refusal::definite(ErrorCode::Unavailable, why));
+        }
+        Ok(ahead)
+    }
+
     /// How far it is ahead of every node's clock that is known, if that is far.
-    #[must_use]
-    pub fn far_ahead(&self) -> Option<Ahead> {
-        let (now, _) = self.times().filter(|(now, median)| Ahead::between(*now, *median).is_far())?;
+    ///
+    /// # Errors
+    /// As for [`ReplicaState::confirmed_ahead`].
+    pub fn far_ahead(&self) -> Result<Option<Ahead>, Refusal> {
+        let ahead = self.confirmed_ahead()?;
+        if !ahead.is_far() {
+            return Ok(None);
+        }
+        let now = ahead.wall.after(ahead.ms).as_log_time();
         let nodes: Vec<NodeId> = self.map.borrow().nodes.iter().map(|node| node.id).collect();
         let (boot_ms, wall_ms) = (self.env.clock.boot_ms(), self.env.clock.wall_ms());
-        let latest = self.readings.lock().fresh(self.replica.node(), wall_ms, &nodes, boot_ms).max()?;
-        Some(Ahead::between(now, WallTime(latest))).filter(|ahead| ahead.is_far())
+        let latest = self.readings.lock().fresh(self.replica.node(), wall_ms, &nodes, boot_ms).max();
+        Ok(latest.map(|latest| Ahead::between(now, WallTime(latest))).filter(|ahead| ahead.is_far()))
     }
 
     fn times(&self) -> Option<(LogTime, WallTime)> {
-        let wall_ms = self.median_wall_ms().unwrap_or_else(|| self.env.clock.wall_ms());
+        self.times_by(self.median_wall_ms())
+    }
+
+    fn times_by(&self, median: Option<u64>) -> Option<(LogTime, WallTime)> {
+        let wall_ms = median.unwrap_or_else(|| self.env.clock.wall_ms());
 
         // A copy is stamped: an idle shard slews only with its next stamp, and looking must not make one.
         let mut clock = self.clock.lock().clone();
