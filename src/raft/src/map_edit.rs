@@ -288,7 +288,6 @@ pub async fn prove(router: &Arc<Router>, version: u64) -> Result<(), EditError> 
 }
 
 /// [`prove`] for the replicas, which the router owns.
-#[must_use]
 pub fn map_proof(router: Weak<Router>) -> MapProof {
     Box::new(move |version| {
         let router = router.upgrade();
